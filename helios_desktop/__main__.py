@@ -1,7 +1,7 @@
 """Entry point of `helios-desktop` and `python -m helios_desktop`.
 
 `cli/main.py` parses the command line. Without a subcommand, `cli/commands/window.py` calls `run()` in
-`qt/app/desktop.py`. Start reading there: it creates the `QApplication` and the qasync event loop, shows the window,
+`qt/app/startup.py`. Start reading there: it creates the `QApplication` and the qasync event loop, shows the window,
 starts the demo gateway or connects to a cluster, and shuts down.
 """
 

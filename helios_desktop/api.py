@@ -25,8 +25,8 @@ from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_budget import KeptEvents
-from helios_desktop.core.model.event_filter import Within
+from helios_desktop.core.model.event_cache import EventCache
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import (
     ClusterHealth,
@@ -38,8 +38,8 @@ from helios_desktop.core.model.health import (
     Writes,
 )
 from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
@@ -106,7 +106,7 @@ class Cluster:
         If the program is so slow that `MAX_WAITING` events wait, or 16 MiB of them, old ones are dropped.
         """
         waiting: asyncio.Queue[int | None] = asyncio.Queue()
-        kept = KeptEvents()
+        kept = EventCache()
         numbers = itertools.count()
 
         def listener(_observation: Observation, events: tuple[Event, ...]) -> None:
@@ -221,7 +221,7 @@ def read_recording(path: str | Path) -> Recording:
     Raises:
         RecordingError: The file cannot be read. The message gives the cause and the next step.
     """
-    rows = all_incident_rows(Path(path), Within())
+    rows = all_incident_rows(Path(path), TimeWindow())
     return Recording(tuple(row.incident for row in rows))
 
 

@@ -1,7 +1,7 @@
 """Acceptance tests: launch the app, run the demo, connect to a gateway, and export the timeline.
 
 Read these first. They drive the real window with mouse and keyboard, and talk to a gateway over real sockets.
-`GuideServer` sends the example messages from the Helios WebSocket guide.
+`SpecServer` sends the example messages from the Helios WebSocket guide.
 """
 
 import csv
@@ -18,20 +18,20 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.export.formats import Format
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.subscriptions.toggles import TopicSwitch
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import Topic
-from tests.support.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
 from tests.support.qt.app import export, open_window, plain, program_in, timeline
 from tests.support.qt.user import choose, click, fill, opened, press
+from tests.support.spec_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, SpecServer, spec_server
 from tests.support.waiting import until
 
 
 @pytest.fixture
-async def program(tmp_path: Path) -> AsyncIterator[Program]:
+async def program(tmp_path: Path) -> AsyncIterator[ClusterManager]:
     """Run the app's backend in a temporary folder, without a keyring."""
     program = program_in(tmp_path)
     yield program
@@ -39,7 +39,7 @@ async def program(tmp_path: Path) -> AsyncIterator[Program]:
 
 
 @pytest.fixture
-async def host(qapp: QApplication, program: Program, tmp_path: Path) -> AsyncIterator[WindowHost]:
+async def host(qapp: QApplication, program: ClusterManager, tmp_path: Path) -> AsyncIterator[WindowHost]:
     """Open the main window, `host.window`, on its start page."""
     layout = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
     async with open_window(qapp, program, layout, tmp_path) as host:
@@ -47,10 +47,10 @@ async def host(qapp: QApplication, program: Program, tmp_path: Path) -> AsyncIte
 
 
 @pytest.fixture
-async def guide(host: WindowHost) -> AsyncIterator[GuideServer]:
+async def guide(host: WindowHost) -> AsyncIterator[SpecServer]:
     """Connect to the guide's server, as a user does."""
     window = host.window
-    async with guide_server() as server:
+    async with spec_server() as server:
         click(window.start_page.connect_)
         dialog = await opened(window, ConnectDialog)
         form = dialog.form
@@ -63,11 +63,11 @@ async def guide(host: WindowHost) -> AsyncIterator[GuideServer]:
 
 def details(window: MainWindow, node: str) -> str:
     click(window.panels.nodes.cards[node])
-    window.pacer.refresh()
+    window.throttle.refresh()
     return plain(window.panels.node.text.toPlainText())
 
 
-async def push_examples(guide: GuideServer, window: MainWindow) -> None:
+async def push_examples(guide: SpecServer, window: MainWindow) -> None:
     changes: dict[str, dict[str, object]] = {
         "peer_change": {"peers": ["node2", "node3", "node4"]},
         "state_change": {"term": 6},
@@ -88,7 +88,7 @@ async def test_launch_offers_the_demo_and_a_connection(host: WindowHost) -> None
     await window.wait_closed()
 
 
-async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, program: Program) -> None:
+async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, program: ClusterManager) -> None:
     window = host.window
     panels = host.window.panels
     program.demo_options = DemoOptions(seed=1, speed=5)
@@ -103,7 +103,7 @@ async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, p
     await until(lambda: f"{window.view.health.leader} became leader" in timeline(window))
 
 
-async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host: WindowHost) -> None:
+async def test_connect_shows_each_field_of_each_message(guide: SpecServer, host: WindowHost) -> None:
     window = host.window
     panels = host.window.panels
     assert "The state of node2 and node3 is unknown." in panels.header.headline.sentence
@@ -143,14 +143,14 @@ async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host
         assert value in shown
 
 
-async def test_subscription_toggle_reaches_the_server(guide: GuideServer, host: WindowHost) -> None:
+async def test_subscription_toggle_reaches_the_server(guide: SpecServer, host: WindowHost) -> None:
     click(host.window.panels.header.subscriptions)
     click(next(row for row in host.window.findChildren(TopicSwitch) if row.accessibleName() == "Latency"))
     wanted = {topic.value: topic is not Topic.LATENCY for topic in Topic}
     await until(lambda: guide.subscriptions[-1][1] == wanted)
 
 
-async def test_export_has_each_field_of_each_message(guide: GuideServer, host: WindowHost, tmp_path: Path) -> None:
+async def test_export_has_each_field_of_each_message(guide: SpecServer, host: WindowHost, tmp_path: Path) -> None:
     window = host.window
     await push_examples(guide, window)
 
@@ -171,7 +171,7 @@ async def test_export_has_each_field_of_each_message(guide: GuideServer, host: W
     assert summaries["state_change"] == "node1 became leader, term 6"
 
 
-async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, host: WindowHost) -> None:
+async def test_disconnect_closes_the_socket_until_reconnect(guide: SpecServer, host: WindowHost) -> None:
     window = host.window
     choose(window, "Cluster", "Disconnect")
     await until(lambda: not guide.sockets)

@@ -32,7 +32,7 @@ class Nodes:
 
 @pytest.fixture
 async def nodes() -> AsyncIterator[Nodes]:
-    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=time.time_ns)
+    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_stable=True), now_ns=time.time_ns)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
     async with gateway.serving():
         yield Nodes(cluster, gateway)
@@ -99,7 +99,7 @@ async def test_incomplete_login_names_the_parameters(username: str, password: st
 async def test_program_of_the_docs_runs(nodes: Nodes, tmp_path: Path) -> None:
     found = re.search(r"```python\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
     assert found is not None
-    program = tmp_path / "program.py"
+    program = tmp_path / "cluster_manager.py"
     program.write_text(found[1].replace("localhost:8080", nodes.addresses))
     running = await asyncio.create_subprocess_exec(sys.executable, "-u", program, stdout=asyncio.subprocess.PIPE)
     assert running.stdout is not None

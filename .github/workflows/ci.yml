@@ -63,8 +63,8 @@ jobs:
         tests/qt/app/test_window_host.py
         tests/core/journal
         tests/core/recordings
-        tests/core/export/test_events_file.py
-        tests/core/monitor/test_histories.py
+        tests/core/export/test_exporter.py
+        tests/core/monitor/test_journal_lookup.py
     steps:
       # The tests compare files byte by byte.
       - run: git config --global core.autocrlf false

@@ -2,15 +2,15 @@
 
 from typing import Any, Final, NamedTuple
 
-from helios_desktop.core.cluster.health.nodes import with_latest_figures
+from helios_desktop.core.cluster.health.node_stats import with_latest_stats
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.node_values import COMMIT_INDEX, LAG, LATENCY, TERM, NodeContext, NodeValue
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.formatting import UNKNOWN, count_text
 from helios_desktop.core.model.health import Health, Writes
-from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.text_utils import names_text
 from helios_desktop.core.system.terminal import escaped_line
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs, format_timestamp
 
 _COLUMNS: Final[dict[str, NodeValue[Any]]] = {
@@ -45,7 +45,7 @@ class ClusterStatus:
 
     def __init__(self, state: ClusterState, since_ns: EpochNs = 0) -> None:
         self._since_ns = since_ns
-        self._state = with_latest_figures(state)
+        self._state = with_latest_stats(state)
         self.health = state.health
         self.nodes = [
             NodeContext(name, self._state, self.health, state.now_ns) for name in sorted_names(self._state.nodes)

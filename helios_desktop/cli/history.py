@@ -22,11 +22,11 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     Raises:
         CommandError: Its journal cannot be read, or one that may be its journal.
     """
-    from helios_desktop.core.monitor import histories  # noqa: PLC0415 - numpy would delay --help
+    from helios_desktop.core.monitor import journal_lookup  # noqa: PLC0415 - numpy would delay --help
 
-    key = histories.parse_key(*_addresses_and_id(name))
-    listed = histories.list_histories(journal_folder())
-    history = histories.find_history(listed, key)
+    key = journal_lookup.parse_key(*_addresses_and_id(name))
+    listed = journal_lookup.list_histories(journal_folder())
+    history = journal_lookup.find_history(listed, key)
 
     # A file that no longer says whose it is can be the one, unless it is older, or the saved cluster has its own.
     is_own = history is not None and key.owner and history.key.owner

@@ -11,7 +11,7 @@ from typing import Final, TextIO
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.output import Output, print_ending, print_message
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source_options import GivenSource, open_cluster_config
+from helios_desktop.cli.source_options import ResolvedSource, open_cluster_config
 from helios_desktop.core.alerts.alerting import notifying
 from helios_desktop.core.alerts.channels import channels_of
 from helios_desktop.core.cluster.history.roles import unknown_ns
@@ -20,13 +20,13 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.export.meta import quality_lines
+from helios_desktop.core.export.metadata import quality_lines
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import (
     ConnectionFailure,
@@ -63,7 +63,7 @@ class LiveCluster:
 
 
 @asynccontextmanager
-async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncIterator[LiveCluster]:
+async def open_cluster(source: ResolvedSource, *, notifies: bool = False) -> AsyncIterator[LiveCluster]:
     """Yield the live cluster of the command line. Raises `ResolveError` and `CommandError`.
 
     Args:
@@ -155,7 +155,7 @@ class Watch:
         with ExitStack() as listening:
             for listener in (*listeners, self.counters.count):
                 listening.callback(self._monitor.listen(listener))
-            await self._monitor.run_past()  # it does not count towards `for_s`
+            await self._monitor.apply_seed_history()  # it does not count towards `for_s`
             return await self._run_live(for_s)
 
     async def _run_live(self, for_s: float | None) -> CommandResult:

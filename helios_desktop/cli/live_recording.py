@@ -14,12 +14,12 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.schema import is_supported
-from helios_desktop.core.journal.writer_thread import Opening
+from helios_desktop.core.journal.writer_thread import OpenResult
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import age_text, amount_text, size_text
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.monitor.recorded import describe_run
+from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.monitor.journaling import describe_run
 from helios_desktop.core.system.files import remove, remove_lock
 from helios_system.tasks import Tasks
 
@@ -73,16 +73,16 @@ async def create_recording(path: Path, config: ClusterConfig, now_ns: int, hint:
     """
     appender = JournalAppender(path, describe_run(config, now_ns), limits=lambda: _NO_LIMITS)
     match await appender.open():
-        case Opening.BUSY:
+        case OpenResult.BUSY:
             raise CommandError(ExitCode.FAILURE, f"{path} is being written by another process. {hint}")
-        case Opening.FAILED:
+        case OpenResult.FAILED:
             problem = appender.status.problem
             await appender.close()
             remove(path)
             remove_lock(path)
             advice = hint if is_supported() else UnsupportedSqliteError.ADVICE
             raise CommandError(ExitCode.FAILURE, f"Cannot write {path}: {problem}. {advice}")
-        case Opening.RECORDING:
+        case OpenResult.RECORDING:
             return appender
 
 

@@ -17,8 +17,8 @@ from helios_desktop.cli.output import print_message
 from helios_desktop.cli.signals import exit_on_signals
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError
 from helios_desktop.core.system.command_line import OutputError, check_option_values, collected_output, run_program
+from helios_desktop.core.system.dns import isolate_lookups
 from helios_desktop.core.system.log_file import log_path, logging_to
-from helios_desktop.core.system.lookups import isolate_lookups
 from helios_desktop.core.system.process import take_secrets
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Final, TextIO
 
-from helios_desktop.cli.event_lines import line_start
+from helios_desktop.cli.event_format import line_start
 from helios_desktop.cli.live_cluster import print_live
 from helios_desktop.cli.output import Output
 from helios_desktop.core.cluster.headline import tunnel_doubt
@@ -15,11 +15,11 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Writes
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped, escaped_line, printable
-from helios_protocol.names import name_order
+from helios_protocol.sorting import name_order
 
 MAX_INCIDENTS: Final = 10
 

@@ -9,14 +9,14 @@ from helios_desktop.cli.output import print_message
 from helios_desktop.cli.time_options import TimeRange, resolve_aloud
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest
-from helios_desktop.core.model.event_filter import Within
-from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError
+from helios_desktop.core.model.event_filter import TimeWindow
+from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.recordings.time_parser import BeforeEnd, TimeParseError
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
-from helios_system.portable import join_command
+from helios_system.compat import join_command
 
 
-def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
+def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> TimeWindow:
     """Return the times of `bounds` in this recording.
 
     Raises:
@@ -26,7 +26,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
     with opened(path) as reader:
         extent = reader.extent()
     if bounds.is_open:
-        return Within()
+        return TimeWindow()
 
     first_ns = extent.first_ns
     last_ns = extent.last_ns
@@ -37,7 +37,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
             None if time is None else resolve_aloud(time, first_ns, last_ns, zone)
             for time in (bounds.since, bounds.until)
         )
-    except InstantError as error:
+    except TimeParseError as error:
         raise CommandError(ExitCode.USAGE, str(error)) from None
 
     if until_ns is None and isinstance(bounds.since, BeforeEnd):
@@ -52,7 +52,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
         raise CommandError(
             ExitCode.FAILURE, f"There is no data in this time range in {path}. “{command}” shows the times."
         )
-    return Within(since_ns, until_ns)
+    return TimeWindow(since_ns, until_ns)
 
 
 def check_new_file(path: Path, *, overwrites: bool) -> None:

@@ -26,7 +26,7 @@ from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
-from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.recordings.time_parser import Instant
 from helios_desktop.core.sources.address_parser import is_link
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED
@@ -49,7 +49,7 @@ _FILE_URL: Final = "file://"
 
 
 @dataclass(frozen=True)
-class GivenSource:
+class ResolvedSource:
     """What SOURCE and its options stand for: a cluster, a recording, a `helios://` link, or nothing.
 
     Attributes:
@@ -76,7 +76,7 @@ class GivenSource:
         *,
         is_required: bool = False,
         live_hint: str = "to record from now on, use --for 60",
-    ) -> "tuple[GivenSource, TimeRange]":
+    ) -> "tuple[ResolvedSource, TimeRange]":
         """Replace a cluster with its history, unless `--for` asks for the future. Raises like `resolve_history`.
 
         A missing history is an error if `is_required` or a time range is given. Its message ends with `live_hint`.
@@ -95,7 +95,7 @@ class GivenSource:
         def from_now(time: Instant | None) -> int | None:
             return time if time is None or isinstance(time, int) else past_ns(time, zone)
 
-        return GivenSource(recording=path), TimeRange(from_now(bounds.since), from_now(bounds.until))
+        return ResolvedSource(recording=path), TimeRange(from_now(bounds.since), from_now(bounds.until))
 
     def check_times(self, bounds: TimeRange, for_s: float | None) -> None:
         """Raise `click.UsageError` for a time range with a live cluster, or `--for` with a recording."""
@@ -127,7 +127,7 @@ class GivenSource:
 
 
 @asynccontextmanager
-async def open_cluster_config(source: GivenSource) -> AsyncIterator[ClusterConfig]:
+async def open_cluster_config(source: ResolvedSource) -> AsyncIterator[ClusterConfig]:
     """Yield the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`."""
     if source.cluster.is_demo:
         async with demo_cluster(source.demo) as demo:
@@ -192,7 +192,7 @@ def recorder_argument(callback: Callback) -> Callback:
     return _with_source(callback, _require_cluster, f"SOURCE is a recorder's address, or its saved name. {_LOGIN_HELP}")
 
 
-def _with_source(callback: Callback, check: Callable[[GivenSource], None], explanation: str) -> Callback:
+def _with_source(callback: Callback, check: Callable[[ResolvedSource], None], explanation: str) -> Callback:
     @wraps(callback)
     def with_source(names: Sequence[str], connect: str | None, endpoints: str | None, **values: Any) -> Any:
         if endpoints is not None:
@@ -217,7 +217,9 @@ def _pop_fields(values: dict[str, Any], options: type[SourceOptions | DemoOption
     return {option.name: values.pop(option.name) for option in fields(options) if option.name in values}
 
 
-def _source(names: Sequence[str], connect: str | None, access: SourceOptions, demo: DemoOptions | None) -> GivenSource:
+def _source(
+    names: Sequence[str], connect: str | None, access: SourceOptions, demo: DemoOptions | None
+) -> ResolvedSource:
     """Return what the values stand for. Raises `click.UsageError` for a combination that makes no sense."""
     if names and connect is not None:
         raise click.UsageError("use either SOURCE or --connect, not both.")
@@ -226,7 +228,7 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
         if access.is_demo and replace(access, allows_plain_text=False) != SourceOptions(is_demo=True):
             raise click.UsageError("--demo needs no authentication: leave out --user, the files and --tls-server-name.")
         # The options of the demo are allowed without --demo: the window has a button that starts it.
-        return GivenSource(access, demo or DemoOptions())
+        return ResolvedSource(access, demo or DemoOptions())
 
     name = name.strip()
     if not name:
@@ -240,17 +242,17 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
     if is_link(name):
         if has_access:
             raise click.UsageError("a link opens a dialog that asks for the login: leave out all other options.")
-        return GivenSource(link=name)
+        return ResolvedSource(link=name)
     if not names or not _is_file(name):
-        return GivenSource(replace(access, name=name))
+        return ResolvedSource(replace(access, name=name))
     if has_access:
         raise click.UsageError(
             f"{name} is a file, which needs no authentication. For a cluster of that name, use --connect."
         )
-    return GivenSource(recording=single_recording([_file_name(name), *names[1:]]))
+    return ResolvedSource(recording=single_recording([_file_name(name), *names[1:]]))
 
 
-def _require_source(source: GivenSource) -> None:
+def _require_source(source: ResolvedSource) -> None:
     if source.link:
         raise click.UsageError("a link works only with the window: enter the server's address, like localhost:8080.")
     if not source.is_given:
@@ -259,7 +261,7 @@ def _require_source(source: GivenSource) -> None:
         )
 
 
-def _require_cluster(source: GivenSource) -> None:
+def _require_cluster(source: ResolvedSource) -> None:
     _require_source(source)
     if source.recording is not None:
         raise click.UsageError(

@@ -1,6 +1,6 @@
 """The options `--since`, `--until`, `--for` and `--utc`.
 
-Their values are parsed in `core/recordings/time_arguments.py`, because the window accepts the same times.
+Their values are parsed in `core/recordings/time_parser.py`, because the window accepts the same times.
 """
 
 import sys
@@ -15,11 +15,11 @@ import click
 from helios_desktop.cli.options import Callback, Decorator
 from helios_desktop.cli.output import print_message
 from helios_desktop.core.model.formatting import log_time_text, time_text
-from helios_desktop.core.recordings.time_arguments import (
+from helios_desktop.core.recordings.time_parser import (
     DateAndTime,
     Instant,
-    InstantError,
     TimeOfDay,
+    TimeParseError,
     parse_instant,
     parse_span,
     resolve,
@@ -47,7 +47,7 @@ def instant(text: str) -> Instant:
     """Parse a time like `2024-01-15T10:30:00Z`, `10:30`, or `30m` or `-30m` for that long before the end."""
     try:
         return parse_instant(text)
-    except InstantError as error:
+    except TimeParseError as error:
         raise click.BadParameter(str(error)) from None
 
 
@@ -65,7 +65,7 @@ def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
     now_ns = time.time_ns()
     try:
         since_ns = resolve_aloud(since, now_ns - DAY_NS + 1, now_ns, zone)
-    except InstantError as error:
+    except TimeParseError as error:
         raise click.UsageError(str(error)) from None
     if since_ns >= now_ns:
         raise click.UsageError("--since is in the future: use a time like 10:30, or a time ago like 12h.")
@@ -76,7 +76,7 @@ def span_ns(text: str) -> int:
     """Return the nanoseconds of a duration like `90` or `1h30m`."""
     try:
         return parse_span(text)
-    except InstantError as error:
+    except TimeParseError as error:
         raise click.BadParameter(str(error)) from None
 
 

@@ -9,22 +9,22 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from helios_desktop.cli.cluster_status import ClusterStatus
-from helios_desktop.cli.event_lines import SEVERITY_SIGNS
+from helios_desktop.cli.event_format import SEVERITY_SYMBOLS
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.live_recording import create_recording
 from helios_desktop.cli.output import run_job, write_all
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import DemoError
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, time_text
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.timeline.faults import end_words
+from helios_desktop.core.timeline.fault_rows import end_words
 from helios_desktop.core.timeline.row import Query, Row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
 from helios_desktop.demo.demo_cluster import DemoCluster, DemoOptions, demo_cluster, why_no_demo
@@ -96,7 +96,7 @@ async def _record_failover(demo: DemoCluster, path: Path, out: TextIO) -> None:
     appender = await create_recording(path, config, now_ns(), _DISK_HINT)
     monitor = Monitor(config, now_ns=now_ns, appender=appender, wall_ns=time.time_ns)
     try:
-        await monitor.run_past()
+        await monitor.apply_seed_history()
         async with in_background(monitor.run(), "monitor"):
             await _Failover(demo, monitor, out).run()
     finally:
@@ -160,7 +160,7 @@ class _Failover:
 
 
 def _row_line(row: Row) -> str:
-    parts = [time_text(row.at_ns, TimeStyle.LOCAL), SEVERITY_SIGNS[row.severity], row.text]
+    parts = [time_text(row.at_ns, TimeStyle.LOCAL), SEVERITY_SYMBOLS[row.severity], row.text]
     if row.end_ns is not None and (ending := end_words(row)):
         parts.append(f"{ending} {time_text(row.end_ns, TimeStyle.LOCAL)}.")
     if row.duration and not row.is_lasting:

@@ -5,7 +5,7 @@ from types import ModuleType
 
 from helios_desktop.core.cluster.rules.adviser import ADVISERS, Adviser
 from helios_desktop.core.cluster.rules.catalog import add_rules
-from helios_desktop.core.config.choices import CHOICES, ConnectChoice
+from helios_desktop.core.config.connection_types import CHOICES, ConnectionType
 from helios_desktop.core.sources.net.failures import FailureTexts, add_failure_texts
 from helios_desktop.core.sources.registry import add_source
 from helios_desktop.core.sources.source import Source
@@ -27,7 +27,7 @@ class Plugin:
     rules: ModuleType | None = None
     adviser: Adviser = field(default_factory=Adviser)
     failures: FailureTexts = field(default_factory=FailureTexts)
-    choice: ConnectChoice | None = None
+    choice: ConnectionType | None = None
 
 
 def register(plugin: Plugin) -> None:

@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
-from helios_desktop.demo.past import SimulatedPast
+from helios_desktop.demo.seed_history import DemoHistory
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
@@ -30,7 +30,7 @@ class EmbeddedGateway:
     username: str
     password: str = field(repr=False)
     members: Callable[[], tuple[str, ...]] = field(repr=False)
-    past: SimulatedPast | None
+    past: DemoHistory | None
 
 
 @asynccontextmanager
@@ -61,14 +61,14 @@ async def embedded_gateway(
     """
     if seed is None:
         seed = secrets.randbits(32)
-    simulation = Simulation(seed=seed, nodes=nodes, is_calm=True, settings=DEMO_SETTINGS)
+    simulation = Simulation(seed=seed, nodes=nodes, is_stable=True, settings=DEMO_SETTINGS)
 
     def on_present() -> None:
         if has_random_faults:
             simulation.start_random_faults()
 
     if has_past:
-        past = SimulatedPast(simulation, now_ns=time.time_ns, speed=speed, on_present=on_present)
+        past = DemoHistory(simulation, now_ns=time.time_ns, speed=speed, on_present=on_present)
         cluster = past.cluster
     else:
         past = None

@@ -9,7 +9,7 @@ import aiohttp
 from helios_desktop.core.config.cluster_config import DemoError
 from helios_gateway.http.openapi import FaultErrorResponse
 from helios_gateway.http.rest import FAULTS_PATH
-from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, LoginRequest
+from helios_protocol.endpoints import LOGIN_PATHS, LoginRequest, LoginResponse
 from helios_protocol.json_codec import decode_as, encode
 from helios_protocol.messages import Malformed
 from helios_system.sockets import client_socket
@@ -62,7 +62,7 @@ class DemoClient:
     async def _log_in(self, http: aiohttp.ClientSession) -> None:
         body = encode(LoginRequest(self.username, self.password))
         async with http.post(self.url + LOGIN_PATHS[0], data=body) as response:
-            login = decode_as(LoginAnswer, await response.read())
+            login = decode_as(LoginResponse, await response.read())
         self._token = "" if isinstance(login, Malformed) else login.token
 
     async def _post(self, http: aiohttp.ClientSession, fault: Mapping[str, object]) -> tuple[int, str]:

@@ -3,7 +3,7 @@
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.sources.net.failures import MESSAGES, NEXT_STEPS, FailureTexts, Texts
+from helios_desktop.core.sources.net.failures import MESSAGES, NEXT_STEPS, FailureTemplate, FailureTexts
 
 _ROLES: Final = "https://etcd.io/docs/v3.5/op-guide/authentication/rbac/"
 _NO_SSH: Final = "SSH access has since been removed."
@@ -15,33 +15,33 @@ _MESSAGES: Final = {
         for cause in (Cause.NOT_FOUND, Cause.NOT_HELIOS)
     },
     # These causes occur only in recordings from 0.8.0 and earlier.
-    Cause.SSH_UNREACHABLE: Texts("SSH connection failed, so the state of the {server} is unknown", _NO_SSH),
-    Cause.SSH_DENIED: Texts("SSH login failed", _NO_SSH),
-    Cause.SSH_HOST_KEY: Texts("SSH host key not trusted", _NO_SSH),
-    Cause.SSH_CANCELLED: Texts("SSH login cancelled", _NO_SSH),
-    Cause.SSH_UNUSABLE: Texts("SSH cannot be used", _NO_SSH),
-    Cause.SUDO: Texts("SSH works, but sudo failed, and only root can read etcd's key", _NO_SSH),
-    Cause.NO_ETCD: Texts("SSH works, but no etcd was found on this machine", _NO_SSH),
+    Cause.SSH_UNREACHABLE: FailureTemplate("SSH connection failed, so the state of the {server} is unknown", _NO_SSH),
+    Cause.SSH_DENIED: FailureTemplate("SSH login failed", _NO_SSH),
+    Cause.SSH_HOST_KEY: FailureTemplate("SSH host key not trusted", _NO_SSH),
+    Cause.SSH_CANCELLED: FailureTemplate("SSH login cancelled", _NO_SSH),
+    Cause.SSH_UNUSABLE: FailureTemplate("SSH cannot be used", _NO_SSH),
+    Cause.SUDO: FailureTemplate("SSH works, but sudo failed, and only root can read etcd's key", _NO_SSH),
+    Cause.NO_ETCD: FailureTemplate("SSH works, but no etcd was found on this machine", _NO_SSH),
 }
 _DIAGNOSED: Final = {
-    Diagnosis.SSH_REMOVED: Texts(
+    Diagnosis.SSH_REMOVED: FailureTemplate(
         "SSH access was removed",
         "Run a recorder or “helios-desktop record etcd” on the node, or connect through one “ssh -L” port per member.",
     ),
-    Diagnosis.ETCD_EXTRA_MISSING: Texts(
+    Diagnosis.ETCD_EXTRA_MISSING: FailureTemplate(
         "Support for live etcd is not installed",
         "Run pip install '.[etcd]' (or uv tool install '.[etcd]') in the project's folder, then restart.",
     ),
 }
 _MEMBER_MESSAGES: Final = {
-    Cause.PROXY: Texts(
+    Cause.PROXY: FailureTemplate(
         "The proxy did not connect to the member",
         "Check the proxy and its variable, or add the host to NO_PROXY to connect directly.",
     ),
-    Cause.NOT_FOUND: Texts("This is not the client port of etcd", "Check the port; it is 2379 by default."),
-    Cause.SERVER_ERROR: Texts("The member returned an error", "If it persists, check the member's log."),
-    Cause.BAD_CREDENTIALS: Texts("Login failed", "Check the username and the password of the etcd user."),
-    Cause.NOT_ADMIN: Texts(
+    Cause.NOT_FOUND: FailureTemplate("This is not the client port of etcd", "Check the port; it is 2379 by default."),
+    Cause.SERVER_ERROR: FailureTemplate("The member returned an error", "If it persists, check the member's log."),
+    Cause.BAD_CREDENTIALS: FailureTemplate("Login failed", "Check the username and the password of the etcd user."),
+    Cause.NOT_ADMIN: FailureTemplate(
         "Access denied",
         f"Grant it the role root ({_ROLES}). Without --user, the user is the common name of the client certificate.",
         "this etcd user lacks a role",

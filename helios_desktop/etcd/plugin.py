@@ -3,7 +3,7 @@
 from typing import Final
 
 from helios_desktop.core.plugin import Plugin
-from helios_desktop.etcd import choices, rules
+from helios_desktop.etcd import connection_types, rules
 from helios_desktop.etcd.advice.adviser import EtcdAdviser
 from helios_desktop.etcd.failures import FAILURE_TEXTS
 from helios_desktop.etcd.live import MEMBERS
@@ -13,5 +13,5 @@ ETCD: Final = Plugin(
     rules=rules,
     adviser=EtcdAdviser(),
     failures=FAILURE_TEXTS,
-    choice=choices.ETCD,
+    choice=connection_types.ETCD,
 )

@@ -16,11 +16,11 @@ from PySide6.QtCore import (
 )
 from PySide6.QtWidgets import QApplication, QWidget
 
-from helios_desktop.core.system.lookups import isolate_lookups
+from helios_desktop.core.system.dns import isolate_lookups
 from helios_desktop.core.system.process import start_exit_deadline
 from helios_desktop.qt.compat.pyside import gc_in_this_thread
 from helios_desktop.qt.compat.qasync import QtEventLoop, process_events_until
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from helios_system.timeouts import wait_at_most
 
 INTERRUPTED: Final = 130

@@ -4,7 +4,7 @@ import sys
 
 from helios_desktop.core.system.terminal import adapt_windows_streams
 from helios_desktop.service import cli
-from helios_system.root import use_own_folders
+from helios_system.root_safety import use_own_folders
 
 
 def main() -> int:

@@ -125,27 +125,27 @@ def _serve(options: Mapping[str, Any]) -> None:
     from helios_desktop.core.config.resolve import SourceOptions  # noqa: PLC0415 - slow
     from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - slow
     from helios_desktop.service import service  # noqa: PLC0415 - slow
-    from helios_desktop.service.config import reading  # noqa: PLC0415 - slow
+    from helios_desktop.service.config import loader  # noqa: PLC0415 - slow
 
     register_plugins()
     # The defaults of the limits depend on the number of open files, so raise it first.
     raise_open_files()
     if "print_config" in options:
-        write_output(sys.stdout, reading.example_config())
+        write_output(sys.stdout, loader.example_config())
         return
     secrets = take_secrets(os.environ)
     file = options.get("config")
     arguments = {
-        path: reading.ConfigArgument(_option(name), options[name]) for name, path in _KEYS.items() if name in options
+        path: loader.ConfigArgument(_option(name), options[name]) for name, path in _KEYS.items() if name in options
     }
     if "endpoints" in options:
         if options.get("cluster", ("etcd",)) != ("etcd",):
             raise click.UsageError("use either --cluster or --endpoints, not both")
-        arguments[_KEYS["cluster"]] = reading.ConfigArgument("--endpoints", [endpoint_addresses(options["endpoints"])])
+        arguments[_KEYS["cluster"]] = loader.ConfigArgument("--endpoints", [endpoint_addresses(options["endpoints"])])
     access = {field.name: options[field.name] for field in dataclasses.fields(SourceOptions) if field.name in options}
 
     def read_config() -> "Config":
-        return service.check_files(reading.read_config(file, os.environ, arguments))
+        return service.check_files(loader.read_config(file, os.environ, arguments))
 
     try:
         config = read_config()
@@ -155,7 +155,7 @@ def _serve(options: Mapping[str, Any]) -> None:
             write_output(sys.stdout, f"{PROGRAM}: {file or 'the configuration'} is valid\n")
         elif not service.serve(config, read_config, secrets, SourceOptions(**access)):
             raise click.Abort  # the cause is in the log
-    except reading.ConfigError as error:
+    except loader.ConfigError as error:
         raise click.UsageError(str(error)) from None
     except service.START_ERRORS as error:
         raise click.ClickException(str(error)) from None

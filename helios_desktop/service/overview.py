@@ -9,10 +9,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.incidents.rows import END_UNKNOWN, IncidentRow, incident_rows, open_rows
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import age_text, time_text
@@ -21,10 +21,10 @@ from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.demo.observer import SimulationObserver
 from helios_desktop.service.config.schema import ClusterSettings
-from helios_gateway.backend import Extras, Stream, StreamMessage
+from helios_gateway.backend import BackendExtensions, Stream, StreamMessage
 from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS, Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from helios_protocol.names import name_order
+from helios_protocol.sorting import name_order
 from helios_protocol.timestamps import EpochNs, timestamp_or_none
 from helios_system.tasks import Tasks
 
@@ -234,7 +234,7 @@ class WatchedSimulation(SimulatedCluster):
         self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float = 1.0, description: str = ""
     ) -> None:
         super().__init__(simulation, now_ns=now_ns, speed=speed, description=description)
-        self.extras = Extras(streams=[OverviewStream(self.overview)])
+        self.extras = BackendExtensions(streams=[OverviewStream(self.overview)])
         self._monitor: _SimulationMonitor | None = None
 
     async def run(self) -> None:
@@ -277,7 +277,7 @@ class _SimulationMonitor:
         return self._overview.describe(self._state, now_ns)
 
     def _fold(self, observation: Observation) -> None:
-        self._state, events = fold(self._state, observation)
+        self._state, events = apply_observation(self._state, observation)
         self._overview.add(events)
 
 
@@ -286,7 +286,7 @@ def simulate(settings: ClusterSettings) -> WatchedSimulation:
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
     # The port serves node1, and only a leader has latencies to show.
     simulation = Simulation(
-        seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults, favourite="node1", settings=DEMO_SETTINGS
+        seed=seed, nodes=settings.nodes, is_stable=not settings.random_faults, favourite="node1", settings=DEMO_SETTINGS
     )
     description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
     return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)

@@ -5,7 +5,7 @@ from typing import Final
 
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.service.config.schema import Config
-from helios_desktop.service.recorder.opening import open_recorder
+from helios_desktop.service.recorder.factory import open_recorder
 from helios_gateway.gateway import Workload
 
 PLUGINS: Final[list[Callable[[Config, Mapping[str, str], SourceOptions], Awaitable[Workload | None]]]] = [

@@ -14,9 +14,9 @@ from typing import Any, Final
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.setting_schema import settings_of
 from helios_desktop.core.system.process import send_datagram, tune
-from helios_desktop.service.config.checks import check_config, check_exposure
-from helios_desktop.service.config.reading import ConfigError, LoadedConfig, changed_keys, with_value
+from helios_desktop.service.config.loader import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_desktop.service.config.schema import Config, ServerSettings
+from helios_desktop.service.config.validation import check_config, check_exposure
 from helios_desktop.service.overview import simulate
 from helios_desktop.service.plugins import PLUGINS
 from helios_gateway import logs
@@ -27,7 +27,7 @@ from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.gateway import Gateway, GatewayOptions, SourceError, Workload
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from helios_system.tasks import run_until_first_end
 
 _SEND_TIMEOUT_S: Final = 0.1

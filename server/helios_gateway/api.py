@@ -15,8 +15,8 @@ from helios_gateway.admission.access import AccessRules
 from helios_gateway.admission.addresses import ANY_ADDRESS, MAX_PORT, is_loopback
 from helios_gateway.admission.limits import guest_limits
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.node.backend import NodeBackend
 from helios_gateway.node.messages import Converter
-from helios_gateway.node.served_node import ServedNode
 from helios_protocol.message_types import PUBLISHABLE_TYPES
 
 __all__ = ["NodeGateway"]
@@ -92,7 +92,7 @@ class NodeGateway:
             _accounts(admins, viewers or {}), host, port, rules=rules, limits=guest_limits(), tls=tls
         )
         self._converter = Converter()
-        self._node = ServedNode({"status": status, "latency": latency, "uptime": uptime}, self._converter)
+        self._node = NodeBackend({"status": status, "latency": latency, "uptime": uptime}, self._converter)
 
         self._waiting: deque[object] = deque()
         self._has_dropped = False

@@ -32,7 +32,7 @@ class RefreshRequest(Struct, frozen=True, gc=False):
     """Body of the refresh request.
 
     Attributes:
-        refresh_token: The `LoginAnswer.refresh_token` of the latest login or refresh, not the access token.
+        refresh_token: The `LoginResponse.refresh_token` of the latest login or refresh, not the access token.
     """
 
     refresh_token: str
@@ -41,7 +41,7 @@ class RefreshRequest(Struct, frozen=True, gc=False):
         return "RefreshRequest(…)"
 
 
-class LoginAnswer(Struct, frozen=True, gc=False, omit_defaults=True):
+class LoginResponse(Struct, frozen=True, gc=False, omit_defaults=True):
     """Response to a login or a refresh. `expires_in` is in seconds. Only `token` is always there.
 
     Attributes:
@@ -56,7 +56,7 @@ class LoginAnswer(Struct, frozen=True, gc=False, omit_defaults=True):
     user_id: str | None = None
 
     def __repr__(self) -> str:
-        return f"LoginAnswer(token=…, expires_in={self.expires_in!r})"
+        return f"LoginResponse(token=…, expires_in={self.expires_in!r})"
 
 
 class RestCall(StrEnum):

@@ -18,7 +18,7 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import (
     NS_PER_MS,
     EpochNs,

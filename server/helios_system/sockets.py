@@ -6,7 +6,7 @@ import socket
 from contextlib import suppress
 from typing import Any, Final
 
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 
 _ACCEPT_POLL_S: Final = 0.025
 _CLIENT_IS_GONE: Final = frozenset({errno.ECONNABORTED, errno.ECONNRESET, errno.ENOTCONN})

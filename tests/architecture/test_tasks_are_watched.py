@@ -15,10 +15,10 @@ WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
     "helios_desktop/core/sources/net/tls.py: _readable": "a failure closes the pipe, whose reader then fails",
     "helios_desktop/core/journal/appender.py: open": "its failure is logged, and raises the alert `not_recording`",
-    "helios_desktop/core/system/lookups.py: getaddrinfo": "the thread passes every exception to the callers",
-    "helios_desktop/etcd/live/front.py: read_from": "it takes the result of each call that it does not cancel",
+    "helios_desktop/core/system/dns.py: getaddrinfo": "the thread passes every exception to the callers",
+    "helios_desktop/etcd/live/load_balancer.py: read_from": "it takes the result of each call that it does not cancel",
     "helios_desktop/core/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
-    "server/helios_gateway/node/calls.py: outcome": "the thread passes every exception to the callers",
+    "server/helios_gateway/node/callback_runner.py: outcome": "the thread passes every exception to the callers",
     "server/helios_gateway/api.py: __enter__": "the caller gets a failure of the start, and later ones are logged",
 }
 

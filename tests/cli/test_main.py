@@ -27,15 +27,15 @@ from helios_desktop.cli.commands.record import RecordOptions
 from helios_desktop.cli.commands.tail import TailOptions
 from helios_desktop.cli.commands.trim import TrimOptions
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.source_options import GivenSource
+from helios_desktop.cli.source_options import ResolvedSource
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from helios_desktop.core.recordings.time_parser import BeforeEnd, TimeOfDay
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app import startup
 from helios_desktop.qt.app.screenshot import Screenshot
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_protocol.message_types import PERIODIC_TYPES
@@ -66,7 +66,7 @@ def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
     seen: list[Any] = []
 
     @asynccontextmanager
-    async def open_cluster(source: GivenSource, **options: bool) -> AsyncIterator[object]:
+    async def open_cluster(source: ResolvedSource, **options: bool) -> AsyncIterator[object]:
         seen.extend([source, options])
         yield SimpleNamespace(make_monitor=lambda _appender: None)
 
@@ -91,20 +91,20 @@ WITH_PAST = DemoOptions(has_past=True)
 
 
 @pytest.fixture
-def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.StartOptions]:
+def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], startup.StartOptions]:
     """Return a function that runs a line, and returns how the window would start."""
-    starts: list[desktop.StartOptions] = []
+    starts: list[startup.StartOptions] = []
     monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")
 
-    def open_window(start: desktop.StartOptions) -> int:
+    def open_window(start: startup.StartOptions) -> int:
         starts.append(start)
         return 0
 
-    def run(line: str) -> desktop.StartOptions:
+    def run(line: str) -> startup.StartOptions:
         assert main.main(line.split()) == 0
         return starts.pop()
 
-    monkeypatch.setattr(desktop, "run", open_window)
+    monkeypatch.setattr(startup, "run", open_window)
     return run
 
 
@@ -125,11 +125,11 @@ def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.StartOpt
         ("./x.db", OpenRequest(recording=Path("x.db"), demo=WITH_PAST)),
     ],
 )
-def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], desktop.StartOptions]) -> None:
+def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], startup.StartOptions]) -> None:
     assert started(line).request == wanted
 
 
-def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> None:
+def test_screenshot_options(started: Callable[[str], startup.StartOptions]) -> None:
     start = started("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
     assert start.screenshot == Screenshot(Path("a.png"), 3.0, (1600, 900))
     assert start.theme == "dark"
@@ -137,7 +137,7 @@ def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> N
     assert started("--demo").screenshot is None
 
 
-def test_source_can_be_a_recording(started: Callable[[str], desktop.StartOptions]) -> None:
+def test_source_can_be_a_recording(started: Callable[[str], startup.StartOptions]) -> None:
     Path("prod").write_text("any file", encoding="utf-8")
     for folder in ("localhost", "etcd", "night"):
         Path(folder).mkdir()

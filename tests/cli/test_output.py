@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli.event_lines import line_formatter
+from helios_desktop.cli.event_format import line_formatter
 from helios_desktop.cli.output import json_text, write_all
 from helios_desktop.core.journal.events import plain_event
 from helios_desktop.core.model.formatting import duration_text, latency_text, signed_text

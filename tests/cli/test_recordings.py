@@ -17,7 +17,7 @@ from helios_desktop.cli.commands.info import InfoOptions, info
 from helios_desktop.cli.commands.report import report
 from helios_desktop.cli.commands.tail import TailOptions, tail_recording
 from helios_desktop.cli.commands.trim import TrimOptions, trim
-from helios_desktop.cli.event_lines import line_formatter
+from helios_desktop.cli.event_format import line_formatter
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import run_job
 from helios_desktop.cli.recordings import resolve_range
@@ -31,9 +31,9 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from helios_desktop.core.recordings.time_parser import BeforeEnd, TimeOfDay
 from helios_desktop.core.system.threads import is_cancelled
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from tests.support.journals import NS, START_NS, frame, scenario, write_journal
 from tests.support.scripted_monitor import OutputStream
 

@@ -3,12 +3,12 @@
 import click
 import pytest
 
-from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
+from helios_desktop.cli.source_options import ResolvedSource, cluster_argument, open_cluster_config
 
 
-def given(*arguments: str) -> GivenSource:
+def given(*arguments: str) -> ResolvedSource:
     command = click.command()(cluster_argument(lambda source: source))
-    source: GivenSource = command.main(arguments, standalone_mode=False, obj={})
+    source: ResolvedSource = command.main(arguments, standalone_mode=False, obj={})
     return source
 
 

@@ -21,7 +21,7 @@ from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.reprocess import write_run
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.recordings.state_at import state_at_time
+from helios_desktop.core.recordings.seek import state_at_time
 from helios_desktop.core.system.version import program_version
 from helios_desktop.plugins import register_plugins
 from helios_desktop.service.config.schema import Config
@@ -30,7 +30,7 @@ from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 from tests.replays.lab.replay import RECORDINGS, read_run
-from tests.support.fold_driver import captured
+from tests.support.reducer_driver import captured
 
 ROOT: Final = Path(__file__).parents[2]
 RELEASES: Final = ROOT / "tests" / "fixtures" / "releases"

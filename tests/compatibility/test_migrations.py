@@ -16,7 +16,7 @@ from helios_desktop.core.migrations.incidents import upgrade_fact
 from helios_desktop.core.migrations.samples import upgrade_samples
 from helios_desktop.core.migrations.state import upgrade_state
 from helios_desktop.core.model.compression import decompress
-from helios_desktop.core.model.event import StoredFact
+from helios_desktop.core.model.event import SerializedBody
 from tests.compatibility.freeze import RELEASES
 
 pytestmark = pytest.mark.slow
@@ -63,5 +63,5 @@ def test_incident_upgrade_is_idempotent(reader: JournalReader) -> None:
 
     for (details,) in rows:
         fact = msgspec.json.decode(details, type=dict[str, msgspec.Raw])["fact"]
-        upgraded = upgrade_fact(msgspec.json.decode(fact, type=StoredFact))
+        upgraded = upgrade_fact(msgspec.json.decode(fact, type=SerializedBody))
         assert upgrade_fact(upgraded) == upgraded

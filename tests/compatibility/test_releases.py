@@ -20,13 +20,13 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, MAX_STATE_BYTES
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.progress import Job
-from helios_desktop.core.export.report_reading import read_range
+from helios_desktop.core.export.report_loader import read_range
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.event import summary
-from helios_desktop.core.recordings.opening import Opener
-from helios_desktop.core.recordings.state_at import position_at
-from helios_desktop.service.config.reading import read_config
+from helios_desktop.core.recordings.loader import RecordingLoader
+from helios_desktop.core.recordings.seek import position_at
+from helios_desktop.service.config.loader import read_config
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from tests.compatibility.freeze import PASSWORD, RELEASES, ROOT, plain_facts, project_version
@@ -62,7 +62,7 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
         connection.execute("UPDATE run SET fold = min(fold, ?)", (FOLD_VERSION - 1,))
         connection.execute("UPDATE checkpoint SET fold = min(fold, ?)", (FOLD_VERSION - 1,))
     before = path.read_bytes()
-    replay, warning = await Opener(release).open(path, 0)
+    replay, warning = await RecordingLoader(release).open(path, 0)
     assert not warning
     assert not replay.config.remark
     assert plain_facts(replay.recording_path) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
@@ -74,7 +74,7 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
 async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, name: str) -> None:
     path = release / name
     recorded = {incident.key for incident in api.read_recording(path).incidents}
-    replay, _warning = await Opener(release).open(path, 0)
+    replay, _warning = await RecordingLoader(release).open(path, 0)
     assert replay.recording_path == path
     seen = set[tuple[str, int]]()
     with opened(path) as reader:
@@ -95,7 +95,7 @@ async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, 
 
 
 def test_end_of_a_recording_is_read_without_folding(release: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.delattr("helios_desktop.core.cluster.projection.fold")
+    monkeypatch.delattr("helios_desktop.core.cluster.projection.apply_observation")
     path = release / "etcd.helios"
     assert api.read_recording(path).incidents
     with read_range(path, None, None, Job(lambda _done: None)) as recorded:

@@ -14,9 +14,9 @@ import pytest
 from helios_desktop import api
 from helios_desktop.cli.exit_codes import CommandError
 from helios_desktop.core.journal.files import opened
-from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.core.recordings.saving import rebuild
-from helios_desktop.core.recordings.state_at import state_at_time
+from helios_desktop.core.recordings.seek import state_at_time
 from helios_protocol.timestamps import NS
 from tests.support.command_line import run
 from tests.support.files import FIXTURES
@@ -53,7 +53,7 @@ async def test_logs_point_to_changelog(command: str, source: str) -> None:
 @pytest.mark.parametrize("name", ["logs.helios", "etcd.log"])
 async def test_opener_and_api_reject_logs(name: str, tmp_path: Path) -> None:
     with pytest.raises(api.RecordingError, match="changelog"):
-        await Opener(tmp_path).open(Path(name), 0)
+        await RecordingLoader(tmp_path).open(Path(name), 0)
     with pytest.raises(api.RecordingError, match="changelog"):
         api.read_recording(name)
 
@@ -68,7 +68,7 @@ async def test_live_recording_keeps_incidents(command: str) -> None:
 
 
 async def test_replay_ignores_log_observations(tmp_path: Path) -> None:
-    replay, warning = await Opener(tmp_path).open(LIVE, 0)
+    replay, warning = await RecordingLoader(tmp_path).open(LIVE, 0)
 
     with opened(LIVE) as reader:
         states = [state_at_time(reader, at_ns) for at_ns in range(replay.first_ns, replay.last_ns, 10 * NS)]
@@ -79,7 +79,7 @@ async def test_replay_ignores_log_observations(tmp_path: Path) -> None:
 
 async def test_reanalysis_refuses_imported_part(tmp_path: Path) -> None:
     with pytest.raises(api.RecordingError, match="changelog"):
-        await Opener(tmp_path).open(LIVE, 0, reanalyzes=True)
+        await RecordingLoader(tmp_path).open(LIVE, 0, reanalyzes=True)
     with pytest.raises(CommandError, match="changelog"):
         await run(["incidents", str(LIVE), "--reanalyze"])
 

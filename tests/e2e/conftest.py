@@ -15,7 +15,7 @@ from typing import IO, TypeVar
 
 import pytest
 
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from tests.support.systems import DATA_HOME, HOME
 
 DEADLINE_S = 180.0

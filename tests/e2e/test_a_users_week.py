@@ -30,7 +30,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
@@ -38,9 +38,9 @@ from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.observation import RECEIVING, tick
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
-from helios_desktop.core.monitor.histories import apply_retention
+from helios_desktop.core.monitor.journal_lookup import apply_retention
+from helios_desktop.core.monitor.journaling import describe_run, watch
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import describe_run, watch
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import remove
@@ -48,8 +48,8 @@ from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
 from tests.support.helios_days import zero_page
+from tests.support.spec_server import PASSWORD, USERNAME, SpecServer, spec_server
 from tests.support.timelines import rows_of
 from tests.support.waiting import until
 
@@ -107,9 +107,9 @@ class _Week(RuleBasedStateMachine):
         self.folder = Path(self.stack.enter_context(TemporaryDirectory()), "journals")
         self.shift_ns = time.time_ns() - time.monotonic_ns() - round(60 * DAY_S * NS)
         self.stack.enter_context(patch("helios_desktop.core.monitor.clock.elapsed_ns", self.now_ns))
-        self.stack.enter_context(patch("tests.support.guide_server.TIMESTAMP", ""))  # its date would stop retention
+        self.stack.enter_context(patch("tests.support.spec_server.TIMESTAMP", ""))  # its date would stop retention
         self.cluster = _Cluster([f"prod{number}" for number in range(3)])
-        self.servers: list[GuideServer] = []
+        self.servers: list[SpecServer] = []
         self.gateways: tuple[int, ...] = (0, 1)
         self.host = "127.0.0.1"
         self.name = ""
@@ -141,7 +141,7 @@ class _Week(RuleBasedStateMachine):
     @initialize()
     @step
     async def start(self) -> None:
-        self.servers = [await self.stack.enter_async_context(guide_server()) for _ in range(2)]
+        self.servers = [await self.stack.enter_async_context(spec_server()) for _ in range(2)]
         await self.change(set())
         await self.connect()
 

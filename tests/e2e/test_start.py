@@ -28,7 +28,7 @@ print(sorted(large & set(sys.modules)))
 
 MODULES = """
 import sys
-import helios_desktop.qt.app.desktop
+import helios_desktop.qt.app.startup
 from helios_desktop.cli.main import COMMANDS, load_command
 
 for name in COMMANDS:

@@ -28,7 +28,7 @@ from aiohttp.test_utils import RawTestServer
 from helios_gateway.api import NodeGateway
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import ALL_TOPICS
-from tests.support.guide_server import EXAMPLES
+from tests.support.spec_server import EXAMPLES
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
@@ -44,7 +44,7 @@ def node_gateway(status: Any = lambda: EXAMPLES["status"], **options: Any) -> No
 @pytest.fixture(autouse=True)
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """A busy machine must not exceed the gateway's time limits."""
-    monkeypatch.setattr("helios_gateway.node.calls.TIME_LIMIT_S", 600)
+    monkeypatch.setattr("helios_gateway.node.callback_runner.TIME_LIMIT_S", 600)
     monkeypatch.setattr("helios_gateway.api._EXIT_S", 600)
 
 
@@ -138,7 +138,7 @@ async def test_failing_status_function_is_an_error_for_clients_and_one_entry_in_
         statuses["secret"] = EXAMPLES["status"]
         async with client(gateway.url) as connected:
             assert (await connected.receive_json())["type"] == "status"
-    assert [record.name for record in caplog.records if record.exc_info] == ["helios_gateway.node.served_node"]
+    assert [record.name for record in caplog.records if record.exc_info] == ["helios_gateway.node.backend"]
 
 
 async def test_status_of_none_is_logged_again_once_the_function_has_worked(caplog: pytest.LogCaptureFixture) -> None:
@@ -318,7 +318,7 @@ async def test_each_labelled_series_has_its_last_value_after_a_burst(
 
 
 async def test_function_that_hangs_is_called_once_and_holds_up_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_gateway.node.calls.TIME_LIMIT_S", 0.01)
+    monkeypatch.setattr("helios_gateway.node.callback_runner.TIME_LIMIT_S", 0.01)
     lock = threading.Lock()
     callers: list[str] = []
 

@@ -16,7 +16,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from tests.support.example_cluster import EXAMPLE, running_example
 from tests.support.waiting import until
 

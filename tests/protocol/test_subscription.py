@@ -18,7 +18,7 @@ from helios_protocol.subscription import (
     subscribe_frame,
 )
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.guide_messages import UNSUBSCRIBE_FRAME
+from tests.support.spec_messages import UNSUBSCRIBE_FRAME
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.style.theme import DARK, apply_colours
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost

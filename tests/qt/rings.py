@@ -2,7 +2,7 @@
 
 from helios_desktop.core.model.observation import Phase
 from tests.support.fakes import FakeCluster
-from tests.support.fold_driver import latency, peer
+from tests.support.reducer_driver import latency, peer
 
 
 class Ring:

@@ -18,7 +18,7 @@ async def settle(window: MainWindow) -> None:
     for _turn in range(2):
         await until(lambda: not any(timer.isSingleShot() and timer.isActive() for timer in delays))
         await window.view.navigator._tasks.wait()
-        window.pacer.refresh()
+        window.throttle.refresh()
         await charts.tasks.wait()
         await until(lambda: not drawn(charts).is_loading and is_loaded(window.panels.timeline))
         QApplication.sendPostedEvents()

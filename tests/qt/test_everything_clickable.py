@@ -118,7 +118,7 @@ class Visit:
         """Wait until the window has read all that it wants, or waits for the user."""
         async with asyncio.timeout(60):
             for _round in range(2):
-                self.window.pacer.refresh()
+                self.window.throttle.refresh()
                 await asyncio.sleep(0)
                 while (tasks := asyncio.all_tasks() - self._tasks_before) and not self.others():
                     await asyncio.wait(tasks, timeout=_POLL_S)

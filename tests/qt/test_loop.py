@@ -15,7 +15,7 @@ from PySide6.QtWidgets import QApplication, QDialog
 
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from helios_system.tasks import Tasks
 from tests.support.systems import posix_processes
 from tests.support.waiting import until

@@ -57,7 +57,7 @@ async def test_selected_time_shows_the_past_while_live_goes_on(past: MainWindow,
     assert fake.monitor.state.health.leader == "node2"
     fake.now_s += 5
     fake.status("node2", leader="node2", term=5, commit=900_000)
-    past.pacer.refresh()
+    past.throttle.refresh()
     assert past.panels.nodes.cards["node1"].card.state == "Leader"
     assert past.panels.header.live.text().startswith("Now: node1 is not responding")
 
@@ -209,7 +209,7 @@ async def test_arrow_keys_select_a_time_and_leave_the_range(past: MainWindow) ->
     view = past.view
     graphs = drawn(past.panels.charts)
     graphs.setFocus()
-    past.pacer.refresh()
+    past.throttle.refresh()
     before_ns = view.now_ns
     visible = graphs.visible_ns()
     QTest.keyClick(graphs, Qt.Key.Key_Left)

@@ -11,12 +11,12 @@ from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.formatting import TimeStyle, time_text
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
@@ -321,7 +321,7 @@ async def test_tour_of_a_real_recording(
     window.view.set_appearance(DARK, TimeStyle.UTC)
     window.resize(1_280, 800)
     window.show()
-    replay, _warning = await Opener(tmp_path).open(real_recording(tmp_path, name), 0)
+    replay, _warning = await RecordingLoader(tmp_path).open(real_recording(tmp_path, name), 0)
     window.view.navigator.open_file(replay)
     await tour.after("open")
     page = window.panels.side.splitter.widget(0)

@@ -73,7 +73,7 @@ class Running:
 @asynccontextmanager
 async def running(config: Config | None = None, environment: dict[str, str] | None = None) -> AsyncIterator[Running]:
     config = Config() if config is None else config
-    cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: 1_800_000_000_000_000_000)
+    cluster = SimulatedCluster(Simulation(seed=1, is_stable=True), now_ns=lambda: 1_800_000_000_000_000_000)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     result: list[Config | Exception] = [config]
 

@@ -14,7 +14,7 @@ import msgspec
 import pytest
 
 from helios_desktop.core.config.setting_schema import settings_of
-from helios_desktop.service.config.reading import ConfigError, changed_keys
+from helios_desktop.service.config.loader import ConfigError, changed_keys
 from helios_desktop.service.config.schema import Config, LogSettings, ServerSettings
 from helios_desktop.service.service import GatewayService, SystemdNotifier
 from helios_gateway.http.health import STALL_TIMEOUT_S

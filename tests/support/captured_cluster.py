@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import Cause, Kind, Observation, Phas
 from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import PING_FRAME
 from tests.support.fakes import NS, FakeCluster
-from tests.support.fold_driver import START_S, captured
+from tests.support.reducer_driver import START_S, captured
 
 CAPTURES: Final = Path(__file__).parents[1] / "fixtures" / "captures"
 GATEWAYS: Final = {"node-1": "10.20.0.11:8443", "node-2": "10.20.0.12:8443", "node-3": "10.20.0.13:8443"}

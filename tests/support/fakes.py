@@ -35,7 +35,7 @@ from helios_desktop.core.timeline.row import event_row
 from helios_desktop.demo.fault_client import DemoClient
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import Topic

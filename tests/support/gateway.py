@@ -76,7 +76,7 @@ class Served:
 async def serving(
     *,
     seed: int = 1,
-    is_calm: bool = True,
+    is_stable: bool = True,
     accounts: Accounts = DEMO_ACCOUNTS,
     limits: Limits = SLOW,
     speed: float = 0.0,
@@ -89,7 +89,7 @@ async def serving(
     """
     clock = Clock()
     rules = AccessRules(**{name: options.pop(name) for name in [*options] if name in AccessRules.__slots__})
-    cluster = SimulatedCluster(Simulation(seed=seed, is_calm=is_calm), now_ns=clock, speed=speed)
+    cluster = SimulatedCluster(Simulation(seed=seed, is_stable=is_stable), now_ns=clock, speed=speed)
     given = {"port": 0, "rules": rules, "limits": limits, "now_ns": clock, **options}
     gateway = Gateway({"": cluster}, GatewayOptions(accounts, **given))
     async with gateway.serving(), aiohttp.ClientSession() as http:

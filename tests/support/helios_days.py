@@ -18,12 +18,12 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.monitor.journaling import describe_run
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_protocol.timestamps import NS
-from tests.support.guide_server import EXAMPLES, message_text
+from tests.support.spec_server import EXAMPLES, message_text
 
 Mood = Literal["calm", "elections", "errors"]
 """Nothing but snapshots and metrics; also an election every 20 s; or also an error every second."""

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.writer import Checkpoint, Writer
@@ -94,9 +94,9 @@ def in_memory(events: Sequence[Event], first: int = 0) -> LiveUpdate:
 def events_from(*messages: object) -> list[Event]:
     """Return the events of messages that are received one per second. Values other than text become JSON."""
     live = connection_observation(OBSERVER, 1, START_NS, ConnectionChange(Phase.LIVE))
-    state, _connection_events = fold(ClusterState(), live)
+    state, _connection_events = apply_observation(ClusterState(), live)
     events: list[Event] = []
     for second, message in enumerate(messages):
-        state, new_events = fold(state, frame(second, message))
+        state, new_events = apply_observation(state, frame(second, message))
         events += new_events
     return events

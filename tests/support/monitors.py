@@ -10,7 +10,7 @@ from pathlib import Path
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.journal.writer_thread import Opening, RunInfo
+from helios_desktop.core.journal.writer_thread import OpenResult, RunInfo
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation, Phase, connection_change
 from helios_desktop.core.monitor.clock import make_clock
@@ -84,7 +84,7 @@ async def recording_to(path: Path, config: ClusterConfig, about: Mapping[str, st
     """Run a monitor that writes a journal. Afterwards, check that everything was written."""
     now_ns = make_clock()
     appender = JournalAppender(path, RunInfo(now_ns(), "0.1.0", FOLD_VERSION, about))
-    assert await appender.open() is Opening.RECORDING
+    assert await appender.open() is OpenResult.RECORDING
     log = MonitorLog(Monitor(config, now_ns=now_ns, rng=random.Random(1), appender=appender))
     try:
         async with in_background(log.monitor.run(), "monitor"):

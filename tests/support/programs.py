@@ -12,7 +12,7 @@ from typing import Final, NoReturn
 import pytest
 
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries, package_here
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 
 QT: Final = "Qt's libraries"
 ROOT_RIGHTS: Final = "root"

@@ -32,7 +32,7 @@ def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | Non
     for run in runs:
         first = max(run[0].received_ns // 1_000, writer.last_event + 1)
         writer.begin_run(run[0].received_ns, first, "0.1.0", FOLD_VERSION)
-        fold_into(writer, blank_projection(run[0].received_ns, first), run)
+        apply_to(writer, blank_projection(run[0].received_ns, first), run)
         writer.end_run(run[-1].received_ns)
     connection.close()
     return path
@@ -53,18 +53,18 @@ def record_with_a_hole(
     first = before[0].received_ns // 1_000
     writer.begin_run(before[0].received_ns, first, "0.1.0", FOLD_VERSION)
     picture = blank_projection(before[0].received_ns, first)
-    fold_into(writer, picture, before)
+    apply_to(writer, picture, before)
     for observation in lost:
         picture.apply(observation)
     writer.write([RecordingGap(lost[0].received_ns, after[0].received_ns, "disk full", len(lost))])
-    fold_into(writer, picture, after[:1])
+    apply_to(writer, picture, after[:1])
     writer.write([checkpoint_of(picture, {})])
-    fold_into(writer, picture, after[1:])
+    apply_to(writer, picture, after[1:])
     connection.close()
     return path
 
 
-def fold_into(writer: Writer, picture: ClusterProjection, seen: Sequence[Observation]) -> None:
+def apply_to(writer: Writer, picture: ClusterProjection, seen: Sequence[Observation]) -> None:
     """Process and write the observations, with regular checkpoints."""
     kept: Versions = {}
     waiting: list[Item] = []

@@ -8,7 +8,7 @@ from typing import Final
 
 import pytest
 
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 
 posix_files: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such modes, links, devices, sockets or names")
 posix_processes: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such signals, limits or terminals")

@@ -21,7 +21,7 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.plugins import register_plugins
 from helios_desktop.qt import loop
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
@@ -110,7 +110,7 @@ def main(target: str) -> int:
         async def run() -> int:
             saved = SavedClusters(folder)
             secrets = Secrets(lambda: None)
-            program = Program(
+            program = ClusterManager(
                 DemoOptions(seed=1, has_past=True), make_clock(), saved, secrets, journals=folder, scratch=folder
             )
             session = SessionRestore(program, SessionFile(folder / "session.json"))

@@ -25,8 +25,8 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.monitor.allowance import MAX_FOUND_SESSIONS
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.rate_limit import MAX_FOUND_SESSIONS
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.plugins import register_plugins

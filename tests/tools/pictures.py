@@ -35,11 +35,11 @@ from tests.support.captured_cluster import GATEWAYS, replay
 from tests.support.etcd.captures import START_NS as ETCD_START_NS
 from tests.support.etcd.captures import observations
 from tests.support.fakes import NS, START_S, FakeCluster, FakeDemo, FakeHost
-from tests.support.fold_driver import START_S as CAPTURED_S
 from tests.support.qt import user
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.steps import is_loaded
 from tests.support.recordings import written
+from tests.support.reducer_driver import START_S as CAPTURED_S
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.small_png import save_small
@@ -246,7 +246,7 @@ async def settle(window: MainWindow) -> None:
         await until(lambda: window.panels.timeline.page.rows)
     for _turn in range(_TURNS):
         await asyncio.sleep(0)
-        window.pacer.refresh()
+        window.throttle.refresh()
         await until(lambda: not window.panels.timeline.is_loading)
     await until(lambda: is_loaded(window.panels.timeline))
     QApplication.sendPostedEvents()

@@ -17,16 +17,16 @@ from unittest.mock import patch
 import click
 import msgspec
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.timeline.description import describe_incident
-from helios_desktop.core.timeline.hindsight import hindsight
+from helios_desktop.core.timeline.historical_health import historical_health
+from helios_desktop.core.timeline.incident_description import describe_incident
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import NS
@@ -34,8 +34,8 @@ from tests.replays.lab.replay import read_observations, read_run
 from tests.replays.sequences.recording import read_recording
 from tests.support.etcd import captures
 from tests.support.files import FIXTURES
-from tests.support.fold_driver import captured
 from tests.support.real_faults import real_fault
+from tests.support.reducer_driver import captured
 from tests.support.timelines import journal_of
 
 _PATTERNS: Final = (
@@ -89,7 +89,7 @@ def _sampled_states(observations: Sequence[Observation]) -> list[ClusterState]:
     state = ClusterState()
     states = [state]
     for observation in observations:
-        state, _events = fold(state, observation)
+        state, _events = apply_observation(state, observation)
         if state.health.text != states[-1].health.text or state.now_ns - states[-1].now_ns >= _SAMPLE_INTERVAL_NS:
             states.append(state)
     return [*states[1:], state]
@@ -98,7 +98,7 @@ def _sampled_states(observations: Sequence[Observation]) -> list[ClusterState]:
 def _verdicts(states: Sequence[ClusterState], timeline: Timeline) -> Iterator[str]:
     periods = timeline.periods()
     for state in states:
-        afterwards = hindsight(state, state.now_ns, periods, states[-1])
+        afterwards = historical_health(state, state.now_ns, periods, states[-1])
         yield _json([state.now_ns, "live", state.health])
         yield _json([state.now_ns, "afterwards", afterwards.health, afterwards.duration])
 

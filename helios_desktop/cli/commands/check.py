@@ -11,12 +11,12 @@ import click
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
+from helios_desktop.cli.check_format import step_lines, step_record
 from helios_desktop.cli.exit_codes import CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import exit_code_for
 from helios_desktop.cli.output import Output, json_text, print_ending
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
-from helios_desktop.cli.step_lines import step_lines, step_record
+from helios_desktop.cli.source_options import ResolvedSource, cluster_argument, open_cluster_config
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
@@ -69,7 +69,7 @@ class CheckCommandOptions:
     help="Also compare the data of all etcd members; each of them reads its whole database for that.",
 )
 @cluster_argument
-async def command(*, source: GivenSource, watch_s: float, as_json: bool, compares_data: bool) -> int:
+async def command(*, source: ResolvedSource, watch_s: float, as_json: bool, compares_data: bool) -> int:
     """Test the connection to a cluster step by step."""
     options = CheckCommandOptions(watch_s, as_json, compares_data)
     # It also works without credentials, up to the step that needs them.

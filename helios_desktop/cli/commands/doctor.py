@@ -7,12 +7,12 @@ from typing import Any, Final, TextIO
 import click
 
 from helios_desktop.cli import options as shared
+from helios_desktop.cli.check_format import step_lines, step_record
 from helios_desktop.cli.diagnostics import DiagnosticStep, examine
 from helios_desktop.cli.diagnostics import step_name as diagnostic_name
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import alert_settings
 from helios_desktop.cli.output import json_text, write_all
-from helios_desktop.cli.step_lines import step_lines, step_record
 from helios_desktop.core.alerts.channels import channel_name, send_test
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile

@@ -15,25 +15,25 @@ from msgspec.structs import replace
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
-from helios_desktop.cli.event_lines import warn_of_unknown_types
+from helios_desktop.cli.event_format import warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
 from helios_desktop.cli.live_recording import record_live
 from helios_desktop.cli.output import print_message, run_job, write_all
 from helios_desktop.cli.recordings import check_new_file, resolve_range
-from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.source_options import ResolvedSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import Exported, ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, ExportResult, write_export
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
-from helios_desktop.core.model.sentences import names_text, plural
+from helios_desktop.core.model.text_utils import names_text, plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.threads import Progress
-from helios_desktop.core.timeline.filter_text import FilterTextError, parse_filter
+from helios_desktop.core.timeline.filter_syntax import FilterTextError, parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 
 
@@ -158,7 +158,7 @@ def _choose_format(name: str | None, path: Path) -> Format:
 @shared.periodic
 @export_options
 @partial(source_argument, explanation=_SOURCE_HELP)
-async def command(*, source: GivenSource, file_format: str | None, bounds: TimeRange, **values: Any) -> int:
+async def command(*, source: ResolvedSource, file_format: str | None, bounds: TimeRange, **values: Any) -> int:
     """Export the timeline of a recording or a cluster to a file.
 
     \b
@@ -175,7 +175,7 @@ async def command(*, source: GivenSource, file_format: str | None, bounds: TimeR
 
 
 @asynccontextmanager
-async def open_source(source: GivenSource, options: ExportOptions) -> AsyncIterator[Path | LiveCluster]:
+async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIterator[Path | LiveCluster]:
     """Open the recording or the live cluster. Raises `click.UsageError` if the options do not fit it."""
     source.check_reanalyze(reanalyzes=options.reanalyzes)
     source.check_times(options.bounds, options.for_s)
@@ -204,7 +204,7 @@ async def export(
     if options.has_periodic and (kinds or is_default):
         kinds = Query(kinds).listed_kinds | {RowKind.PERIODIC}
 
-    def write(part: ExportedPart, target: Path, progress: Progress) -> Exported:
+    def write(part: ExportedPart, target: Path, progress: Progress) -> ExportResult:
         query = Query(kinds, _filter_of(part, options))
         request = ExportRequest(file_format, now_ns(), query, options.zone, is_complete=part.is_complete)
         return write_export(target, EventSource(part.path), request, progress=progress)

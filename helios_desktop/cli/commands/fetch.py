@@ -19,7 +19,7 @@ from helios_desktop.cli.live_cluster import exit_code_for
 from helios_desktop.cli.output import ProgressLine, run_job
 from helios_desktop.cli.recordings import check_new_file, print_saved
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source_options import GivenSource, open_cluster_config, recorder_argument
+from helios_desktop.cli.source_options import ResolvedSource, open_cluster_config, recorder_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.files import RecordingError, check_recording
@@ -30,7 +30,7 @@ from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.fetching import download_part, split_hours
 from helios_desktop.core.recordings.saving import concatenate
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError
+from helios_desktop.core.recordings.time_parser import BeforeEnd, Instant, TimeParseError
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import GatewaySource
@@ -63,7 +63,7 @@ class FetchOptions:
 @recorder_argument
 async def command(
     *,
-    source: GivenSource,
+    source: ResolvedSource,
     path: Path,
     overwrites: bool,
     since: Instant | None,
@@ -88,7 +88,7 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     check_new_file(path, overwrites=options.overwrites)
     try:
         since_ns, until_ns = find_range(options, at_ns)
-    except InstantError as error:
+    except TimeParseError as error:
         raise CommandError(ExitCode.USAGE, str(error)) from None
     try:
         scratch = TemporaryDirectory(".parts", ".", path.parent, ignore_cleanup_errors=True)
@@ -136,7 +136,7 @@ async def _fetch_until_signal(
 
 
 def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
-    """Return the first and the last time to fetch. Raises `InstantError`.
+    """Return the first and the last time to fetch. Raises `TimeParseError`.
 
     Without a date, `until` is the last such time before now, and `since` the last one before `until`.
     """

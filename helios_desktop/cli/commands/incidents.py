@@ -12,19 +12,19 @@ from msgspec.structs import replace
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
-from helios_desktop.cli.event_lines import line_start, line_stream
+from helios_desktop.cli.event_format import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
 from helios_desktop.cli.recordings import resolve_range
-from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.source_options import ResolvedSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row
 from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import RangeChecks, checked_curves, what_was_checked
-from helios_desktop.core.export.report_reading import read_range
+from helios_desktop.core.export.report_loader import read_range
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text
@@ -34,7 +34,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, mark_open_rows
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import Progress
-from helios_desktop.core.timeline.faults import END_UNKNOWN
+from helios_desktop.core.timeline.fault_rows import END_UNKNOWN
 from helios_protocol.timestamps import NS
 
 
@@ -55,7 +55,7 @@ class IncidentsOptions:
 @reanalyze_option
 @source_argument
 async def command(
-    *, source: GivenSource, as_json: bool, follows: bool, for_s: float | None, bounds: TimeRange, reanalyzes: bool
+    *, source: ResolvedSource, as_json: bool, follows: bool, for_s: float | None, bounds: TimeRange, reanalyzes: bool
 ) -> int:
     """Print the incidents of a cluster or a recording.
 

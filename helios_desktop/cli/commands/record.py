@@ -17,7 +17,7 @@ from helios_desktop.cli.live_recording import (
 )
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.recordings import check_new_file, print_saved
-from helios_desktop.cli.source_options import GivenSource, cluster_argument
+from helios_desktop.cli.source_options import ResolvedSource, cluster_argument
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.journal.files import recovery_advice, unreadable
@@ -50,7 +50,7 @@ class RecordOptions:
 @time_options.for_s("Stop after S seconds, or a time like 30m or 1h30m.")
 @shared.notify
 @cluster_argument
-async def command(*, source: GivenSource, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
+async def command(*, source: ResolvedSource, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
     """Record a cluster to a file, until Ctrl-C or SIGTERM."""
     async with open_cluster(source, notifies=notifies) as cluster:
         return await record(cluster, RecordOptions(path, for_s, overwrites), sys.stderr)

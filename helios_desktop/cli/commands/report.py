@@ -17,7 +17,7 @@ from helios_desktop.cli.commands.export import (
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import resolve_range
-from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.source_options import ResolvedSource, source_argument
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.event_filter import EventFilter
@@ -27,7 +27,7 @@ from helios_desktop.core.system.threads import Progress
 @shared.command("report")
 @export_options
 @source_argument
-async def command(*, source: GivenSource, bounds: TimeRange, **values: Any) -> int:
+async def command(*, source: ResolvedSource, bounds: TimeRange, **values: Any) -> int:
     """Save an incident report of a recording or a cluster as HTML."""
     source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)

@@ -12,7 +12,7 @@ from helios_desktop.cli.cluster_status import ClusterStatus
 from helios_desktop.cli.exit_codes import CommandResult, ExitCode, StopReason
 from helios_desktop.cli.live_cluster import Watch, open_cluster
 from helios_desktop.cli.output import json_text, print_ending, print_message, write_all
-from helios_desktop.cli.source_options import GivenSource, cluster_argument
+from helios_desktop.cli.source_options import ResolvedSource, cluster_argument
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import amount_text
 from helios_desktop.core.model.health import Health
@@ -41,7 +41,7 @@ _EXIT_CODES: Final = {
     help="Wait up to this long until the cluster is healthy, every address has reported, and no node lags.",
 )
 @cluster_argument
-async def command(*, source: GivenSource, as_json: bool, wait_s: float | None) -> int:
+async def command(*, source: ResolvedSource, as_json: bool, wait_s: float | None) -> int:
     """Print a cluster's health and nodes, and exit with 0 if it is healthy.
 
     \b

@@ -13,13 +13,13 @@ from msgspec.structs import replace
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
-from helios_desktop.cli.event_lines import line_formatter, line_stream, raw_line, warn_of_unknown_types
+from helios_desktop.cli.event_format import line_formatter, line_stream, raw_line, warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, print_ending, print_message
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
-from helios_desktop.cli.source_options import GivenSource, source_argument
+from helios_desktop.cli.source_options import ResolvedSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.event_source import EVERYTHING
@@ -78,7 +78,7 @@ class TailOptions:
 @source_argument
 async def command(
     *,
-    source: GivenSource,
+    source: ResolvedSource,
     as_json: bool,
     is_raw: bool,
     types: frozenset[str] | None,
@@ -121,7 +121,7 @@ async def command(
 async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:
     """Run `monitor`, and write its events to `out`. Returns the exit code."""
     warn_of_unknown_types(options.events.types, err, is_live=True)
-    await monitor.run_past()
+    await monitor.apply_seed_history()
 
     def make_listener(output: Output) -> Listener:
         if options.is_raw:

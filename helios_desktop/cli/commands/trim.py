@@ -18,7 +18,7 @@ from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.recordings.time_arguments import BeforeEnd
+from helios_desktop.core.recordings.time_parser import BeforeEnd
 from helios_desktop.core.system.threads import Progress
 
 

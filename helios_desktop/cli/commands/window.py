@@ -18,7 +18,7 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.output import ProgressLine, write_all
-from helios_desktop.cli.source_options import GivenSource, optional_source_argument
+from helios_desktop.cli.source_options import ResolvedSource, optional_source_argument
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import (
@@ -69,7 +69,7 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
 )
 @optional_source_argument
 def command(
-    source: GivenSource,
+    source: ResolvedSource,
     *,
     theme: str | None,
     screenshot: Path | None,
@@ -121,7 +121,7 @@ def command(
         click.echo(f"{PROGRAM}: {problem}", err=True)
         return _show_in_terminal(source)
 
-    from helios_desktop.qt.app import desktop  # noqa: PLC0415 - Qt can be missing, and takes a while to load
+    from helios_desktop.qt.app import startup  # noqa: PLC0415 - Qt can be missing, and takes a while to load
     from helios_desktop.qt.app.screenshot import Screenshot, ScreenshotError  # noqa: PLC0415 - the same
     from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
 
@@ -135,7 +135,7 @@ def command(
     size = size or _DEFAULT_SIZE
     picture = None if screenshot is None else Screenshot(screenshot, after_s or _DEFAULT_AFTER_S, size)
     try:
-        return desktop.run(desktop.StartOptions(request, source.resolve, theme, picture))
+        return startup.run(startup.StartOptions(request, source.resolve, theme, picture))
     except (ScreenshotError, RecordingError) as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
 
@@ -148,7 +148,7 @@ def command_like(word: str, commands: Iterable[str]) -> str:
     return matches[0] if matches else ""
 
 
-async def _run_tour(source: GivenSource, introduction: str) -> int:
+async def _run_tour(source: ResolvedSource, introduction: str) -> int:
     write_all(sys.stdout, [introduction])
     from helios_desktop.cli.tour import run_tour  # noqa: PLC0415 - it loads numpy, which would delay --help
 
@@ -158,7 +158,7 @@ async def _run_tour(source: GivenSource, introduction: str) -> int:
     return await run_tour(source.demo, qt_problem=qt_problem, out=sys.stdout, err=sys.stderr)
 
 
-def _without_display(source: GivenSource) -> Coroutine[Any, Any, int]:
+def _without_display(source: ResolvedSource) -> Coroutine[Any, Any, int]:
     program = click.get_current_context().command
     if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
@@ -168,7 +168,7 @@ def _without_display(source: GivenSource) -> Coroutine[Any, Any, int]:
     return _show_in_terminal(source)
 
 
-async def _show_in_terminal(source: GivenSource) -> int:
+async def _show_in_terminal(source: ResolvedSource) -> int:
     """Print a recording's incidents, or a live cluster's overview until Ctrl-C."""
     if source.recording is not None:
         return await _print_incidents(source.recording, reanalyzes=source.reanalyzes)
@@ -182,7 +182,7 @@ async def _show_in_terminal(source: GivenSource) -> int:
 
     async with open_cluster(source) as cluster:
         monitor = cluster.make_monitor(None)
-        await monitor.run_past()
+        await monitor.apply_seed_history()
         return await show_overview(monitor, out=sys.stdout, err=sys.stderr)
 
 
@@ -198,7 +198,7 @@ async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
 def load_window() -> None:
     """Import Qt and the modules of the window. Raises `ImportError`."""
     load_qt()
-    import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
+    import helios_desktop.qt.app.startup  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
 
     gc.freeze()  # the modules stay until the end, so no collection has to look at them
 

@@ -12,7 +12,7 @@ AlertKey = tuple[AlertKind, str]
 """The kind and the subject of an alert."""
 
 
-class Trouble(NamedTuple):
+class AlertProblem(NamedTuple):
     """One problem within an alert, such as an outage or a lost member, that merits its own notification.
 
     Attributes:
@@ -47,8 +47,8 @@ class Condition(Struct, frozen=True, gc=False):
     severity: Severity
     since_ns: EpochNs | None = None
     nodes: tuple[str, ...] = ()
-    due: frozenset[Trouble] = frozenset()
-    named: frozenset[Trouble] = frozenset()
+    due: frozenset[AlertProblem] = frozenset()
+    named: frozenset[AlertProblem] = frozenset()
 
     @property
     def key(self) -> AlertKey:
@@ -84,7 +84,7 @@ class Alert(Struct, frozen=True, gc=False):
     until_ns: EpochNs | None = None
     times: int = 1
     nodes: tuple[str, ...] = ()
-    troubles: frozenset[Trouble] = frozenset()
+    troubles: frozenset[AlertProblem] = frozenset()
     is_end_seen: bool = True
 
     @property

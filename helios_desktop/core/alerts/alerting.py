@@ -18,8 +18,8 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import ClockChange, Kind, Observation
 from helios_desktop.core.monitor.clock import shifted
+from helios_desktop.core.monitor.journaling import notification_log_of
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import notification_log_of
 from helios_system.tasks import in_background
 
 

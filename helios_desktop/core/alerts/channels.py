@@ -29,8 +29,8 @@ from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
 from helios_protocol.timestamps import NS, EpochNs, format_timestamp
-from helios_system.portable import IS_WINDOWS, NO_CONSOLE_WINDOW, find_windows_program, split_command, system_reason
-from helios_system.root import UntrustedError, check_trusted
+from helios_system.compat import IS_WINDOWS, NO_CONSOLE_WINDOW, find_windows_program, split_command, system_reason
+from helios_system.root_safety import UntrustedError, check_trusted
 from helios_system.sockets import client_socket
 from helios_system.tasks import error_name
 from helios_system.timeouts import patient_timeout, wait_at_most

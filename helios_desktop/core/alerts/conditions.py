@@ -11,18 +11,18 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
+from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem, Condition
 from helios_desktop.core.alerts.urgency import PAST_OUTAGE, find_urgency, may_continue
 from helios_desktop.core.cluster.headline import is_quorum_at_risk, tunnel_doubt
 from helios_desktop.core.cluster.health.joining import is_waiting_to_join
-from helios_desktop.core.cluster.health.lateness import fresh_since_ns, lateness_doubt
+from helios_desktop.core.cluster.health.monitor_stalls import fresh_since_ns, lateness_doubt
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.incident import CALM_NS, WITHDRAWAL, Certainty, Incident
+from helios_desktop.core.model.incident import STABLE_NS, WITHDRAWAL, Certainty, Incident
 from helios_desktop.core.model.observation import RECEIVING
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
@@ -76,13 +76,13 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
         unknown.add("observer_lost")  # if all servers are lost together, that is one condition
     # That data arrives again is no good news while it does not show whether writes work.
     sight_regained_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0
-    if state.health.writes is Writes.UNKNOWN and state.now_ns - sight_regained_ns < CALM_NS:
+    if state.health.writes is Writes.UNKNOWN and state.now_ns - sight_regained_ns < STABLE_NS:
         unknown.add("observer_lost")
     if not state.members:
         unknown.add("incident")
 
     # After a member is back, the monitor needs a while to connect to it again.
-    since_ns = state.now_ns if are_all_lost else state.now_ns - CALM_NS
+    since_ns = state.now_ns if are_all_lost else state.now_ns - STABLE_NS
     losses = (span for incident in state.open_incidents for span in incident.spans if span.is_lost)
     lost_nodes = {span.node for span in losses if span.is_open or span.last_ns > since_ns}
 
@@ -143,7 +143,7 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         )
 
 
-def _incident_text(incident: Incident, state: ClusterState, due: Iterable[Trouble]) -> str:
+def _incident_text(incident: Incident, state: ClusterState, due: Iterable[AlertProblem]) -> str:
     """Return the incident's sentence, followed by what that sentence leaves open about writes."""
     health = state.health
     text = incident.sentence
@@ -245,7 +245,9 @@ def _lost_observers(
 
 
 def _observer_lost(name: str, text: str, severity: Severity, since_ns: int | None) -> Condition:
-    return Condition("observer_lost", name, text, severity, since_ns, named=frozenset({Trouble(f"silent {name}", 1)}))
+    return Condition(
+        "observer_lost", name, text, severity, since_ns, named=frozenset({AlertProblem(f"silent {name}", 1)})
+    )
 
 
 MAX_RESOLVED: Final = 200

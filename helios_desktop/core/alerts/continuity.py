@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
+from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem, Condition
 from helios_desktop.core.alerts.conditions import (
     Alerts,
     ConditionReport,
@@ -24,8 +24,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.sentences import members_text
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.text_utils import members_text
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 
 _Result = Condition | EndedCondition
@@ -75,7 +75,7 @@ class _TrackedAlert:
         due = frozenset(numbered[trouble] for trouble in condition.due)
         return replace(condition, due=due, named=frozenset(numbered.values()))
 
-    def _renumber(self, trouble: Trouble, incident: Incident, now_ns: EpochNs) -> Trouble:
+    def _renumber(self, trouble: AlertProblem, incident: Incident, now_ns: EpochNs) -> AlertProblem:
         """Each incident counts occurrences from 1, so a new outage would otherwise look already announced."""
         last = self.sightings.get(trouble.name)
         if last is None:
@@ -89,7 +89,7 @@ class _TrackedAlert:
 
         occurrence = trouble.occurrence + offset
         self.sightings[trouble.name] = _Sighting(incident.key, offset, occurrence, now_ns)
-        return Trouble(trouble.name, occurrence)
+        return AlertProblem(trouble.name, occurrence)
 
 
 class AlertContinuity:
@@ -286,7 +286,7 @@ def _with_restore_advice(condition: Condition, address_by_node: Mapping[str, str
     if not address_by_node:
         return condition
 
-    troubles = {Trouble(f"unmonitored {node}") for node in address_by_node}
+    troubles = {AlertProblem(f"unmonitored {node}") for node in address_by_node}
     addresses = ", ".join(dict.fromkeys(address_by_node.values()))
     advice = (
         f"Helios Desktop no longer monitors {members_text(list(address_by_node))}, so this alert stays open. "

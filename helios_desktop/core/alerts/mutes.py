@@ -10,11 +10,11 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.config.toml_file import file_lock
-from helios_desktop.core.monitor.histories import ClusterKey
+from helios_desktop.core.monitor.journal_lookup import ClusterKey
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.timestamps import NS, EpochNs
-from helios_system import portable
+from helios_system import compat
 
 _LONGEST_LEGACY_MUTE_NS: Final = 24 * 3_600 * NS
 _log = logging.getLogger(__name__)
@@ -47,7 +47,7 @@ class Mutes:
     """
 
     def __init__(
-        self, folder: Path, now_ns: Callable[[], EpochNs], elapsed_ns: Callable[[], int] = portable.elapsed_ns
+        self, folder: Path, now_ns: Callable[[], EpochNs], elapsed_ns: Callable[[], int] = compat.elapsed_ns
     ) -> None:
         self.problem = ""
         self._path = folder / "alerts" / "mutes.json"

@@ -10,7 +10,7 @@ from typing import Annotated, Final, NamedTuple
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.alerts.alert import Alert, AlertKey, Trouble
+from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem
 from helios_desktop.core.alerts.channels import AlertChannel, Notification
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
@@ -76,7 +76,7 @@ class SentAlert(Struct, frozen=True):
         """How many times a recorder proposed to resolve this alert and the proposal was rejected (see `votes`)."""
         return self.votes // 2
 
-    def announcement(self, trouble: Trouble, taken: Collection[str] = ()) -> str:
+    def announcement(self, trouble: AlertProblem, taken: Collection[str] = ()) -> str:
         """Return the name in the log for trouble that a recorder has just found, such as `outage 2`.
 
         The log numbers the occurrences, because a recorder may not have seen the earlier ones.

@@ -37,7 +37,7 @@ from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.threads import in_thread
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.timestamps import NS
-from helios_system.root import check_trusted
+from helios_system.root_safety import check_trusted
 from helios_system.tasks import keep_running
 from helios_system.timeouts import wait_at_most
 

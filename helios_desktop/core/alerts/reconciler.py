@@ -18,7 +18,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts import notification_log
-from helios_desktop.core.alerts.alert import Alert, AlertKey, Trouble
+from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem
 from helios_desktop.core.alerts.channels import AlertChannel
 from helios_desktop.core.alerts.conditions import Alerts, ending_keys, is_reporting, seems_over
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
@@ -112,7 +112,7 @@ class Reconciler:
         """The number of the alert that last matched each unresolved entry."""
         self._entered: dict[AlertKey, Alert] = {}
         """The active alerts, as they were when they last matched an entry."""
-        self._announcements: dict[str, dict[tuple[int, Trouble], str]] = {}
+        self._announcements: dict[str, dict[tuple[int, AlertProblem], str]] = {}
         """For each unresolved entry, its names for the troubles of this run, by the number of their alert."""
         self._waiting: dict[int, Alert] = {}
         """By number, the alerts that are left to the lease holder for now. They can be over."""

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
-from helios_desktop.core.alerts.alert import Trouble
+from helios_desktop.core.alerts.alert import AlertProblem
 from helios_desktop.core.cluster.incidents.faults import FOR_S, covered_ns, is_pattern, runs
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
@@ -34,8 +34,8 @@ class Urgency(NamedTuple):
     """
 
     severity: Severity
-    due: frozenset[Trouble]
-    named: frozenset[Trouble]
+    due: frozenset[AlertProblem]
+    named: frozenset[AlertProblem]
 
 
 def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
@@ -53,7 +53,7 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
     severity, due, named = _slowness(troubles.pop(_SLOW, []), slow_for_s, now_ns)
     for name, spans in troubles.items():
         if name == _NETWORK:  # links fail and recover all the time if packets are lost
-            trouble = Trouble(name)
+            trouble = AlertProblem(name)
             has_lasted = _has_lasted(spans)
         else:
             *earlier_runs, last_run = runs(spans)
@@ -64,7 +64,7 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
                 occurrence += len(earlier_runs)
             elif earlier_runs:
                 occurrence += 1
-            trouble = Trouble(name, occurrence)
+            trouble = AlertProblem(name, occurrence)
 
         if has_lasted:
             severity = max(severity, _severity(spans))
@@ -72,7 +72,7 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
         named |= {trouble}
 
     if outage_count := _unannounced_outages(incident):
-        past_outage = Trouble(PAST_OUTAGE, outage_count)
+        past_outage = AlertProblem(PAST_OUTAGE, outage_count)
         return Urgency(Severity.CRITICAL, due | {past_outage}, named | {past_outage})
     return Urgency(severity, due, named)
 
@@ -110,11 +110,11 @@ def _slowness(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> Urgency:
     if not _is_slow_for(spans, for_s, now_ns):
         return Urgency(Severity.NOTICE, frozenset(), frozenset())
 
-    due = {Trouble(_SLOW)}
-    named = {Trouble(_SLOW)}
+    due = {AlertProblem(_SLOW)}
+    named = {AlertProblem(_SLOW)}
     slow_nodes = {span.node for span in spans if span.node and span.last_ns >= now_ns}
     for node in slow_nodes:
-        trouble = Trouble(f"{_SLOW} {node}")
+        trouble = AlertProblem(f"{_SLOW} {node}")
         named.add(trouble)
         if _is_slow_for([span for span in spans if span.node == node], SLOW_FOR_S, now_ns):
             due.add(trouble)

@@ -7,18 +7,18 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
 from helios_desktop.core.model.incident import Incident, Votes
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import members_text, plural
+from helios_desktop.core.model.text_utils import members_text, plural
 from helios_desktop.core.sources.net.failures import explain
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 
 _JOINING_NS: Final = 2 * NS
@@ -52,7 +52,7 @@ _UNWATCHED: Final = Summary(
 )
 
 
-def sum_up(facts: Facts, findings: Sequence[Finding], votes: Votes, tolerance: int | None) -> Summary:
+def sum_up(facts: RuleContext, findings: Sequence[Finding], votes: Votes, tolerance: int | None) -> Summary:
     """Return the health level of the cluster, with its headline and detail.
 
     Args:
@@ -101,7 +101,7 @@ def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], wr
     return votes.left <= votes.quorum and any(member.silence for member in members)
 
 
-def _news_of_silence(facts: Facts, silent: Finding) -> Iterator[str]:
+def _news_of_silence(facts: RuleContext, silent: Finding) -> Iterator[str]:
     """Yield sentences about nodes that do not respond: that their gateways answer, and who leads in their place."""
     silences = (facts.members[node].silence for node in silent.nodes)
     if all(silence is not None and silence.error for silence in silences):
@@ -201,7 +201,7 @@ def unresolved_alarm(state: ClusterState) -> Incident | None:
     return None
 
 
-def _writes_text(facts: Facts, tolerance: int | None) -> str:
+def _writes_text(facts: RuleContext, tolerance: int | None) -> str:
     text = facts.writes.text
     if facts.writes.writes is Writes.UNKNOWN:
         return "An election is in progress." if facts.leadership.exists is False else text
@@ -227,7 +227,7 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
     return f"{text.removesuffix('.')}, {conjunction} any failure stops them."
 
 
-def _may_go_on(incident: Incident, facts: Facts) -> bool:
+def _may_go_on(incident: Incident, facts: RuleContext) -> bool:
     """Return whether an incident has no finding only because the reports that showed it are missing."""
     spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
     return not all(RULES[span.cause].is_visible(facts, span.node) for span in spans if span.cause in RULES)
@@ -252,7 +252,7 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     return f"Waiting for the first status of {node}." if is_awaited else ""
 
 
-def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
+def _without_problem(facts: RuleContext, tolerance: int | None) -> Summary:
     """The cluster is only healthy if that is proved."""
     state = facts.state
     evidence = facts.evidence
@@ -297,7 +297,7 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
     return Summary(Health.UNKNOWN, _in_term(headline, leadership.term), detail, is_partial=True)
 
 
-def _without_leader(facts: Facts) -> Summary:
+def _without_leader(facts: RuleContext) -> Summary:
     """A single gateway shows the role of its node, even if that does not name the leader."""
     node, observer = next(iter(facts.evidence.valid_observers.items()))
     named_leader = facts.evidence.leader_of(node)

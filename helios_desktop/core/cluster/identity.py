@@ -10,15 +10,15 @@ from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster import view
-from helios_desktop.core.cluster.continuation import has_waited
+from helios_desktop.core.cluster import evaluation
 from helios_desktop.core.cluster.health.joining import is_unconfigured
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
+from helios_desktop.core.cluster.offline_changes import has_waited
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event, OtherCluster
+from helios_desktop.core.model.member_report import MemberReport, Sourced
 from helios_desktop.core.model.observation import CONNECTED, Observation, Phase
-from helios_desktop.core.model.report import MemberReport, Sourced
-from helios_desktop.core.sources.reader import Reading
+from helios_desktop.core.sources.reader import ParseResult
 
 _SIMULATED: Final = "simulated\t"
 """This is the prefix of a simulated member's name. A real name has no control characters."""
@@ -29,12 +29,12 @@ class IdentityCheck(NamedTuple):
 
     state: ClusterState
     observer: ObserverState
-    reading: Reading[Any]
+    reading: ParseResult[Any]
     events: tuple[Event, ...] = ()
 
 
 def check_cluster(
-    state: ClusterState, before: ObserverState, reading: Reading[Any], observation: Observation
+    state: ClusterState, before: ObserverState, reading: ParseResult[Any], observation: Observation
 ) -> IdentityCheck:
     """Drop the report of a server of another cluster, or forget the known cluster if the other one takes its place.
 
@@ -115,7 +115,7 @@ def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulate
         is_same = before.other_cluster is not None and before.other_cluster.value == other.value
         return IdentityCheck(state, before if is_same else _with_other_cluster(before, other), reading, events)
 
-    # In the first seconds, the order of the responses is chance. `continuation.py` compares with the last run.
+    # In the first seconds, the order of the responses is chance. `offline_changes.py` compares with the last run.
     is_news = was_ours or any(has_waited(state, observer) for observer in state.observers.values())
     if is_news and not is_simulated:
         members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
@@ -183,4 +183,4 @@ def _blank(observer: ObserverState) -> ObserverState:
 
 def _forget_cluster(state: ClusterState, changed: Mapping[str, ObserverState]) -> ClusterState:
     observers = {**state.observers, **changed}
-    return view.reset_cluster(replace(state, observers=observers, pending_events=MappingProxyType({})))
+    return evaluation.reset_cluster(replace(state, observers=observers, pending_events=MappingProxyType({})))

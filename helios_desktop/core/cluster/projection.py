@@ -5,11 +5,11 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.foreign_checkpoint import with_repair
+from helios_desktop.core.cluster.checkpoint_recovery import with_repair
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.sampling import add_samples
 from helios_desktop.core.cluster.history.series_store import SeriesStore
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.incident import Incident
@@ -21,7 +21,7 @@ StoredEvents = tuple[Event, ...] | None
 """The events that another version has derived from an observation; None if the fold is to derive them."""
 
 
-def fold_as_recorded(
+def apply_as_recorded(
     state: ClusterState, observation: Observation, stored: StoredEvents
 ) -> tuple[ClusterState, tuple[Event, ...]]:
     """Fold an observation, and keep the conclusions of the version that recorded it.
@@ -30,12 +30,12 @@ def fold_as_recorded(
         state: The state before the observation.
         observation: The next observation.
         stored: The recorded events of the observation, which replace the events and incidents that this version finds.
-            With None, this is the same as `fold`.
+            With None, this is the same as `apply_observation`.
 
     Returns:
         The new state, and the events.
     """
-    after, events = fold(state, observation)
+    after, events = apply_observation(state, observation)
     if stored is None:
         return after, events
 
@@ -79,7 +79,7 @@ class ClusterProjection:
         return with_repair(step, self.state) if self.is_restored else step(self.state)
 
     def _apply_to(self, state: ClusterState, observation: Observation, stored: StoredEvents) -> RecordedObservation:
-        after, events = fold_as_recorded(state, observation, stored)
+        after, events = apply_as_recorded(state, observation, stored)
         add_samples(self.series, state, after, observation)
         self.state = after
         event_numbers = self.log.extend(events)

@@ -1,6 +1,6 @@
 """What is known about one cluster: frozen values, each with the observation that reported it.
 
-The state is kept per observer and merged into one view. `fold.py` creates a new state from an old one and an
+The state is kept per observer and merged into one view. `reducer.py` creates a new state from an old one and an
 observation. A part that did not change stays the same object, so that a widget can compare by identity.
 
 All `*_ns` are nanoseconds; times are those of this machine's clock, since the Unix epoch.
@@ -18,6 +18,7 @@ from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import FindingSpan, Incident, Outage
 from helios_desktop.core.model.member_colours import assign_slots
+from helios_desktop.core.model.member_report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_desktop.core.model.observation import (
     HELIOS_SOURCE,
     RECEIVING,
@@ -28,9 +29,8 @@ from helios_desktop.core.model.observation import (
     Observation,
     Phase,
 )
-from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_protocol.messages import Snapshot, Stats, UptimeHistory
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, TimeKind
 from helios_protocol.topics import Topic
 
@@ -358,7 +358,7 @@ class ObserverState(Struct, frozen=True, gc=False):
         return self.connection.phase in RECEIVING and (is_second_error or is_second_missing)
 
     @property
-    def last_sign_ns(self) -> EpochNs | None:
+    def last_activity_ns(self) -> EpochNs | None:
         """When the last sign of the member arrived. Pongs and errors alone only show that a gateway lives."""
         if self.answers_without_status:
             return self.freshness.last_status_ns or self.connection.connected_ns
@@ -367,7 +367,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     @property
     def gone_ns(self) -> int:
         """If the member is down, it was by this time: its connection failed, or a message was due. 0 if unknown."""
-        last_ns = self.last_sign_ns
+        last_ns = self.last_activity_ns
         due_ns = last_ns and last_ns + self.capabilities.status_period_ns
         return min(filter(None, (self.connection.lost_ns, due_ns)), default=0)
 
@@ -462,7 +462,7 @@ class LeadershipSpan(Struct, frozen=True, gc=False):
     elected_ns: EpochNs | None = None
 
 
-class BlindSpan(Struct, frozen=True, gc=False):
+class NoDataSpan(Struct, frozen=True, gc=False):
     """A period without a status from any gateway, so that the leader is unknown. `until_ns` is None while it lasts."""
 
     since_ns: EpochNs
@@ -506,7 +506,7 @@ class PendingEvent(Struct, frozen=True, gc=False):
     missing: str = ""
 
 
-class Advance(Struct, frozen=True, gc=False):
+class WriteProgress(Struct, frozen=True, gc=False):
     """One observed increase of `MemberStatus.progress`, which proves that writes were applied.
 
     Attributes:
@@ -535,7 +535,7 @@ class WriteHistory(Struct, frozen=True, gc=False):
     """
 
     highest: Sourced[int] | None = None
-    advances: tuple[Advance, ...] = field(default=(), name="rises")
+    advances: tuple[WriteProgress, ...] = field(default=(), name="rises")
     since_ns: EpochNs = 0
     led_ns: EpochNs = 0
     slowed_ns: EpochNs = 0
@@ -601,8 +601,8 @@ class LastSeen(Struct, frozen=True, gc=False):
     colour_slots: Mapping[str, Int64] = field(default_factory=dict)
 
 
-class Outdated(StrEnum):
-    """What must be computed again when the view is next updated: see `standing.py`."""
+class DirtyLevel(StrEnum):
+    """What must be computed again when the view is next updated: see `health_cache.py`."""
 
     NOTHING = auto()
     FIGURES = auto()
@@ -610,7 +610,7 @@ class Outdated(StrEnum):
 
 
 class ClusterState(Struct, frozen=True, gc=False):
-    """The whole state of a cluster, as `fold` returns it.
+    """The whole state of a cluster, as `apply_observation` returns it.
 
     `leaderships`, `outages`, `gaps` and `blind_spans` are oldest first, and limited to `MAX_SPANS` each.
 
@@ -621,7 +621,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         nodes: The last known figures of each member, by id.
         health: The view, as of the last tick or the last change of a role. `assess` also checks its age.
         term: The highest term that any member has reported; `health.term` is the one to show.
-        has_peer_reports: Some server has reported which of its peers respond. Otherwise see `silence.py`.
+        has_peer_reports: Some server has reported which of its peers respond. Otherwise see `unresponsive.py`.
         mixes_simulation: A simulation has responded where a real cluster did before, in this run or an earlier one.
         writes: When writes were seen.
         leaderships: The periods with a known leader.
@@ -635,15 +635,15 @@ class ClusterState(Struct, frozen=True, gc=False):
         data_losses: The suspected and the confirmed losses of the last minutes.
         open_incidents: The incidents that are not resolved yet.
         resolved_ns: When the last closed incident of bad health was over. No later one begins before that.
-        recent_findings: The last finding of each rule about each member, for `Facts.recent`.
+        recent_findings: The last finding of each rule about each member, for `RuleContext.recent`.
         last_tick: None before the first tick. Ticks come once per second, so missing seconds mean that the monitor was
             suspended.
         logged_until_ns: Only in recordings from before 0.9.0: the end of the history imported from etcd logs.
         late_ns: When a tick was last late; 0 for never.
-        last_sleep: The last period without ticks, if any. See `lateness.py`.
+        last_sleep: The last period without ticks, if any. See `monitor_stalls.py`.
         last_seen: The facts of the run before this one that were not compared with a report yet.
         outdated: What the next update of the view must compute.
-        withdrawn_outages: The last guesses that were taken out of `outages`. See `withdrawals.py`.
+        withdrawn_outages: The last guesses that were taken out of `outages`. See `unconfirmed_outages.py`.
         earlier_nodes: `LastSeen.nodes_by_server` of the run before, since a server that is off cannot name its node.
         colour_slots: The colour assignments of current and recently removed members. Read `all_colour_slots`.
     """
@@ -661,7 +661,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     outages: tuple[Outage, ...] = ()
     gaps: tuple[Gap, ...] = ()
     off_spans: tuple[Gap, ...] = ()
-    blind_spans: tuple[BlindSpan, ...] = ()
+    blind_spans: tuple[NoDataSpan, ...] = ()
     role_spans: Mapping[str, tuple[RoleSpan, ...]] = MappingProxyType({})
     changes: tuple[MemberChange, ...] = ()
     pending_events: Mapping[PendingKey, PendingEvent] = MappingProxyType({})
@@ -672,9 +672,9 @@ class ClusterState(Struct, frozen=True, gc=False):
     last_tick: Observation | None = None
     logged_until_ns: EpochNs | None = None
     late_ns: EpochNs = 0
-    last_sleep: BlindSpan | None = None
+    last_sleep: NoDataSpan | None = None
     last_seen: LastSeen | None = None
-    outdated: Outdated = Outdated.VERDICT
+    outdated: DirtyLevel = DirtyLevel.VERDICT
     withdrawn_outages: tuple[Outage, ...] = ()
     earlier_nodes: Mapping[str, str] = MappingProxyType({})
     colour_slots: Mapping[str, int] = MappingProxyType({})

@@ -16,7 +16,7 @@ from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.scope import Destination, Scope, destinations_of
 from helios_desktop.core.sources.net.tls import Tls
-from helios_desktop.core.sources.pace import Throttle
+from helios_desktop.core.sources.poll_rate import Throttle
 from helios_desktop.core.sources.registry import accepts_tokens
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import ALL_TOPICS, Topic
@@ -24,7 +24,7 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 _UNLIMITED_BYTES: Final = 2**62
 
 
-class EarlierObservations(Protocol):
+class SeedHistory(Protocol):
     """History from the demo, which a monitor applies before it connects.
 
     Attributes:
@@ -94,7 +94,7 @@ class ClusterConfig:
     begins_history: bool = field(default=False, compare=False)
     former_addresses: tuple[Address, ...] = field(default=(), compare=False)
     metrics_port: int = 0
-    past: EarlierObservations | None = field(default=None, compare=False)
+    past: SeedHistory | None = field(default=None, compare=False)
     remark: str = field(default="", compare=False)
     is_unattended: bool = False
     read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(

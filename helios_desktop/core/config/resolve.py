@@ -24,7 +24,7 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
 from helios_desktop.core.sources.registry import SOURCES, accepts_tokens, source_of_scheme
 from helios_desktop.core.sources.source import MemberSource
-from helios_system.root import open_secret
+from helios_system.root_safety import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
 _TOKEN_VARIABLE: Final = "HELIOS_TOKEN"  # noqa: S105 - the variable's name

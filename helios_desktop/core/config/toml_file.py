@@ -12,7 +12,7 @@ from typing import Any, Final
 import platformdirs
 
 from helios_desktop.core.system.atomic_file import DISK_FULL
-from helios_system.root import UntrustedError, check_trusted, resolve_output
+from helios_system.root_safety import UntrustedError, check_trusted, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
 """A change takes some milliseconds."""

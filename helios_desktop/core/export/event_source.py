@@ -25,7 +25,7 @@ EVERYTHING: Final = EventFilter()
 """This filter selects all events."""
 
 
-class KeptTimeline:
+class TimelineCache:
     """Lets the count, the preview and the file of one export share a timeline, one thread at a time."""
 
     def __init__(self) -> None:
@@ -82,7 +82,7 @@ class EventSource:
     cluster: str = ""
     addresses: tuple[str, ...] = ()
     dropped: int = 0
-    kept: KeptTimeline | None = None
+    kept: TimelineCache | None = None
 
     @contextmanager
     def open(self, query: Query) -> Iterator["SourceReader"]:
@@ -95,7 +95,7 @@ class EventSource:
             RecordingError: The file cannot be read.
             PatternError: The regular expression of the query is invalid or too slow.
         """
-        with closing(KeptTimeline()) as once, (self.kept or once).use(self) as (reader, timeline):
+        with closing(TimelineCache()) as once, (self.kept or once).use(self) as (reader, timeline):
             yield SourceReader(self, reader, timeline, query)
 
 

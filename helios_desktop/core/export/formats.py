@@ -14,7 +14,7 @@ from helios_desktop.core.export.csv_columns import csv_header, csv_line
 from helios_desktop.core.export.event_json import json_line, row_record
 from helios_desktop.core.export.event_source import SourceReader
 from helios_desktop.core.export.markdown import markdown_header, markdown_lines
-from helios_desktop.core.export.meta import ExportMeta
+from helios_desktop.core.export.metadata import ExportMetadata
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import moment
 from helios_desktop.core.model.observation import Kind, Observation
@@ -24,7 +24,7 @@ from helios_protocol.timestamps import NS, format_timestamp
 
 Writer = Callable[[SourceReader, tzinfo | None], Iterator[str]]
 """Yields the lines of a file below its header. A zone of None is local time."""
-Header = Callable[[SourceReader, ExportMeta, tzinfo | None], str]
+Header = Callable[[SourceReader, ExportMetadata, tzinfo | None], str]
 
 _GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
 _GO_ESCAPED: Final = re.compile("[<>&\u2028\u2029]")

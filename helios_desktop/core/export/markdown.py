@@ -11,15 +11,15 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.csv_columns import subjects_of
 from helios_desktop.core.export.event_source import SourceReader
-from helios_desktop.core.export.meta import ExportMeta, missing_periods, states_of
-from helios_desktop.core.export.opening import opening_of
+from helios_desktop.core.export.metadata import ExportMetadata, missing_periods, states_of
+from helios_desktop.core.export.summary import opening_of
 from helios_desktop.core.journal.reader import LAST
-from helios_desktop.core.model.event import one_line
+from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, date_time_text, plain_numbers
 from helios_desktop.core.model.health import ClusterHealth
-from helios_desktop.core.model.sentences import names_text
-from helios_desktop.core.timeline.filter_text import filter_text
+from helios_desktop.core.model.text_utils import names_text
+from helios_desktop.core.timeline.filter_syntax import filter_text
 from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, Row, RowKind
@@ -36,7 +36,7 @@ _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
 """Tickets and chats make a link of a URL, a mail address, a mention or a domain."""
 
 
-def markdown_header(reader: SourceReader, meta: ExportMeta, zone: tzinfo | None) -> str:
+def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None) -> str:
     """Return the summary, what the export covers, and the table's head. A `zone` of None is local time."""
     since_ns, last_ns = meta.span_ns or (0, 0)
     until_ns = min(last_ns + 1, reader.query.filter.until_ns or LAST)
@@ -50,7 +50,7 @@ def markdown_header(reader: SourceReader, meta: ExportMeta, zone: tzinfo | None)
     return "\n\n".join(blocks)
 
 
-def _end_states(reader: SourceReader, meta: ExportMeta) -> Sequence[ClusterState]:
+def _end_states(reader: SourceReader, meta: ExportMetadata) -> Sequence[ClusterState]:
     """Return the last state of each session in the range. The present says nothing about a range that ended earlier."""
     live = reader.source.live
     if meta.span_ns is None:
@@ -62,7 +62,7 @@ def _end_states(reader: SourceReader, meta: ExportMeta) -> Sequence[ClusterState
     return states_of(reader.reader, reader.query.filter)
 
 
-def _scope_lines(reader: SourceReader, meta: ExportMeta, zone: tzinfo | None) -> Iterator[str]:
+def _scope_lines(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None) -> Iterator[str]:
     span = " to ".join(date_time_text(at_ns, zone, with_zone=True) for at_ns in meta.span_ns or ())
     gaps = [f"{date_time_text(since_ns, zone)}, {reason}" for since_ns, reason in missing_periods(meta)]
     if len(gaps) > _MAX_GAPS:
@@ -122,7 +122,7 @@ def _query_text(query: Query) -> str:
 
 
 def _escaped(text: str, limit: int = _MAX_CELL) -> str:
-    return _WORD_OR_SIGN.sub(_inactive, one_line(plain_numbers(text), limit))
+    return _WORD_OR_SIGN.sub(_inactive, sanitize_line(plain_numbers(text), limit))
 
 
 def _inactive(word: re.Match[str]) -> str:

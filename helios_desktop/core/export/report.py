@@ -17,13 +17,13 @@ from helios_desktop.core.cluster.rules.consensus import snapshot_stall
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.event_json import is_derived
 from helios_desktop.core.export.event_source import EVERYTHING
-from helios_desktop.core.export.meta import merged_quality
-from helios_desktop.core.export.opening import importance, opening_of, times_without_data
+from helios_desktop.core.export.metadata import merged_quality
 from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_charts import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, chart
 from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
-from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, chart
-from helios_desktop.core.export.report_reading import RecordedRange, read_range
+from helios_desktop.core.export.report_loader import RecordedRange, read_range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
+from helios_desktop.core.export.summary import importance, opening_of, times_without_data
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -38,16 +38,16 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import Progress
 from helios_desktop.core.system.version import program_version
-from helios_desktop.core.timeline.description import describe_incident
 from helios_desktop.core.timeline.grouping import group_repeats, most_important
-from helios_desktop.core.timeline.hindsight import DISCONNECTED_TYPES
+from helios_desktop.core.timeline.historical_health import DISCONNECTED_TYPES
+from helios_desktop.core.timeline.incident_description import describe_incident
 from helios_desktop.core.timeline.row import DEFAULT_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 

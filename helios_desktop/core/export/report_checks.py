@@ -12,19 +12,19 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import find_leadership
-from helios_desktop.core.cluster.health.writes import judge_writes
+from helios_desktop.core.cluster.health.writes import evaluate_writes
 from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.cluster.rules.catalog import GRAPHS, rules_for
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import takes_part
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.export.report_graphs import Curves
+from helios_desktop.core.export.report_charts import Curves
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text
 from helios_desktop.core.model.health import Reachability
-from helios_desktop.core.model.sentences import members_text, names_text, plural
+from helios_desktop.core.model.text_utils import members_text, names_text, plural
 from helios_desktop.core.model.times import RangeNs
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _DESCRIBED: Final = ("term", "commit_rate")
@@ -339,9 +339,9 @@ def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[
     return [f"“{label}”" for label in sorted(checked_labels)], [f"“{label}”" for label in sorted(unchecked_labels)]
 
 
-def _facts_at_ends(sessions: Sequence[RecordedPart]) -> Iterator[Facts]:
+def _facts_at_ends(sessions: Sequence[RecordedPart]) -> Iterator[RuleContext]:
     for state in (session.end for session in sessions if session.end.health.members):
         evidence = Evidence(state)
         members = state.health.members
         leadership = find_leadership(evidence)
-        yield Facts(state, evidence, leadership, members, judge_writes(evidence, leadership, members))
+        yield RuleContext(state, evidence, leadership, members, evaluate_writes(evidence, leadership, members))

@@ -23,12 +23,12 @@ from helios_desktop.core.cluster.history.series import (
     range_rpcs,
 )
 from helios_desktop.core.cluster.history.trends import catch_up_s
-from helios_desktop.core.cluster.ingest.present_values import present_metrics
+from helios_desktop.core.cluster.ingest.staleness import present_metrics
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.samples import FRESH_S, Array, value_at
 from helios_desktop.core.graphs.time_axis import AxisRange, axis_range
-from helios_desktop.core.model.event import one_line
+from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.formatting import (
     age_text,
     amount_text,
@@ -40,9 +40,9 @@ from helios_desktop.core.model.formatting import (
     short_count_text,
     two_digits,
 )
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.messages import MAX_METRICS
-from helios_protocol.names import name_order
+from helios_protocol.sorting import name_order
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
@@ -549,7 +549,7 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
 
 @lru_cache(MAX_METRICS)
 def _metric_graph(kind: SeriesKind, name: str, sent_help: str, *, is_distribution: bool) -> GraphDefinition:
-    help_text = one_line(sent_help)
+    help_text = sanitize_line(sent_help)
     title = name
     quantity = GAUGES
     explanation = help_text

@@ -42,7 +42,7 @@ from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.times import RangeS
-from helios_protocol.names import name_order
+from helios_protocol.sorting import name_order
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
@@ -113,7 +113,7 @@ class GraphReading(NamedTuple):
     point: tuple[float, float] | None = None
 
 
-class ShownLine(NamedTuple):
+class Trace(NamedTuple):
     """A trace: a line of a graph with its data.
 
     Attributes:
@@ -195,8 +195,8 @@ class GraphRow:
         # `update` computes these.
         self.data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
         self.off: list[Gap] = []
-        self.all_lines: list[ShownLine] = []
-        self.lines: list[ShownLine] = []
+        self.all_lines: list[Trace] = []
+        self.lines: list[Trace] = []
         self.placeholder = ""
         self.senders = senders_of(())
         self.sender = ""
@@ -318,13 +318,13 @@ class GraphRow:
         samples = samples_of(self.data.periods, line.key)
         return by_sender(samples, self.senders) if line.has_sender else {"": samples}
 
-    def _traces(self, line: GraphLine) -> Iterator[ShownLine]:
+    def _traces(self, line: GraphLine) -> Iterator[Trace]:
         """Yield the visible part of a line, as one trace per node that measured it."""
         for sender, part in self._samples_by_sender(line).items():
             if trace := self._visible_line(line._replace(sender=sender), part):
                 yield trace
 
-    def _named_by_sender(self, traces: Sequence[ShownLine]) -> list[ShownLine]:
+    def _named_by_sender(self, traces: Sequence[Trace]) -> list[Trace]:
         """Prefix each trace's name with its sender. Only the latest sender keeps its legend-only rows."""
         latest_sender = sender_at(self.senders, self.data.end_s)
         if any(trace.line.is_drawn for trace in traces):
@@ -345,7 +345,7 @@ class GraphRow:
             for trace in traces
         ]
 
-    def _visible_line(self, line: GraphLine, samples: Sampled) -> ShownLine | None:
+    def _visible_line(self, line: GraphLine, samples: Sampled) -> Trace | None:
         """Return the line, or None if nothing of it is in the time range."""
         data = self.data
         start_s = data.scale.since_ns / NS
@@ -374,7 +374,7 @@ class GraphRow:
             points = stepped(points)
         current = value_at(samples, data.end_s)
         has_ended = self._has_ended(line, current)
-        return ShownLine(line, samples, visible, points, current or last, has_ended, levels)
+        return Trace(line, samples, visible, points, current or last, has_ended, levels)
 
     def _placeholder(self) -> str:
         data = self.data
@@ -418,7 +418,7 @@ class GraphRow:
             self.reading = self._highest_reading(at_s) or GraphReading(detail="no data" if self.lines else "")
 
     @property
-    def read_lines(self) -> list[ShownLine]:
+    def read_lines(self) -> list[Trace]:
         """The lines that can supply `reading`: `lines` without the secondary ones, unless there are no others."""
         main_lines = [trace for trace in self.lines if not (trace.line.key.is_bound or trace.line.is_total)]
         return main_lines or self.lines
@@ -519,7 +519,7 @@ class GraphRow:
             point=(at_s, value),
         )
 
-    def _extreme_of(self, trace: ShownLine, since_s: float, until_s: float) -> _Extreme | None:
+    def _extreme_of(self, trace: Trace, since_s: float, until_s: float) -> _Extreme | None:
         times_s, values, *_gaps = trace.visible
         is_within = ((times_s >= since_s) | _holds_at(trace, since_s)) & (times_s <= until_s + SUMMED_UP_S)
         if not is_within.any():
@@ -598,13 +598,13 @@ class GraphRow:
         times_s, values, *_gaps = next(trace.visible for trace in self.all_lines if trace.line == line)
         return (float(times_s[values.argmax()]), float(values.max())) if len(values) else None
 
-    def _summary(self, trace: ShownLine) -> LegendRow:
+    def _summary(self, trace: Trace) -> LegendRow:
         if trace.line.is_total and not self.draws(trace.line):
             return LegendRow(trace.line)
         peak = float(trace.visible.values.max()) if len(trace.visible.values) else trace.last[1]
         return LegendRow(trace.line, usual=self._usual(trace), peak=peak)
 
-    def _usual(self, trace: ShownLine) -> float | None:
+    def _usual(self, trace: Trace) -> float | None:
         """What the user has zoomed in on is probably not usual, so the time around it counts too."""
         data = self.data
         if trace.levels is None:
@@ -679,7 +679,7 @@ def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> b
     return is_present and graph.is_of_followers and line.member == data.state.health.leader
 
 
-def _holds_at(trace: ShownLine, at_s: float) -> npt.NDArray[np.bool_]:
+def _holds_at(trace: Trace, at_s: float) -> npt.NDArray[np.bool_]:
     """Return the mask of the visible sample of a state that still holds at `at_s`. Other series have none."""
     sample = value_at(trace.visible, at_s) if trace.line.key.is_state else None
     return np.equal(trace.visible.times_s, math.nan if sample is None else sample[0])

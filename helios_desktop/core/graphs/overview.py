@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.history.series import (
     SeriesKey,
     metric_kind,
 )
-from helios_desktop.core.cluster.ingest.present_values import present_metric
+from helios_desktop.core.cluster.ingest.staleness import present_metric
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import GraphDefinition, node_name_of
@@ -26,7 +26,7 @@ from helios_desktop.core.model.formatting import (
     sent_number_text,
     short_count_text,
 )
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_protocol.timestamps import NS, EpochNs
 

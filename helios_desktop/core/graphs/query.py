@@ -23,10 +23,10 @@ from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.reader import JournalReader, RunRow, SampleRow
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.state_at import ReplayPosition, all_roles, position_at, state_at
+from helios_desktop.core.recordings.seek import ReplayPosition, all_roles, position_at, state_at
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 

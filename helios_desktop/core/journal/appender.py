@@ -19,19 +19,19 @@ from helios_desktop.core.journal.errors import FAILURES, is_damage, reason_of
 from helios_desktop.core.journal.files import RecordingError, check_recording, unreadable
 from helios_desktop.core.journal.notes import Note, PutNote, RemoveNote
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
-from helios_desktop.core.journal.writer import Checkpoint, Describe, NewRun
+from helios_desktop.core.journal.writer import Checkpoint, NewRun, UpdateMetadata
 from helios_desktop.core.journal.writer_thread import (
     BATCH_INTERVAL_S,
     MAX_BYTES,
-    Opening,
+    OpenResult,
     RecordingStatus,
     RunInfo,
     WriteQueue,
     WriterThread,
 )
 from helios_desktop.core.model.event import RecordedObservation
-from helios_system.portable import sqlite_uri
-from helios_system.root import check_opened, resolve_output
+from helios_system.compat import sqlite_uri
+from helios_system.root_safety import check_opened, resolve_output
 
 _log = logging.getLogger(__name__)
 
@@ -73,7 +73,7 @@ class JournalAppender:
         self._since_checkpoint = 0
         self._bytes_since_checkpoint = 0
 
-    async def open(self) -> Opening:
+    async def open(self) -> OpenResult:
         """Start the writer's thread, and open or create the file. Call it once, before reading `first_event`.
 
         Returns:
@@ -81,13 +81,13 @@ class JournalAppender:
             if the disk cannot be used now; observations are then queued, and written as soon as possible.
         """
         loop = asyncio.get_running_loop()
-        opened: asyncio.Future[Opening] = loop.create_future()
+        opened: asyncio.Future[OpenResult] = loop.create_future()
 
-        def set_result(how: Opening) -> None:
+        def set_result(how: OpenResult) -> None:
             if not opened.done():
                 opened.set_result(how)
 
-        def report(how: Opening) -> None:
+        def report(how: OpenResult) -> None:
             with suppress(RuntimeError):  # the event loop was closed
                 loop.call_soon_threadsafe(set_result, how)
 
@@ -155,7 +155,7 @@ class JournalAppender:
 
     def describe(self, about: Mapping[str, str]) -> None:
         """Queue entries for the table `meta`, such as `{"cluster": "prod"}`. They replace those with the same keys."""
-        self._queue.put_edit(Describe(about))
+        self._queue.put_edit(UpdateMetadata(about))
 
     def put_note(self, note: Note) -> None:
         """Queue a note for saving, without waiting for the disk. It replaces the note with the same id."""

@@ -20,7 +20,7 @@ from helios_desktop.core.journal.reader import LAST, CheckpointRow, JournalReade
 from helios_desktop.core.journal.writer import NOT_FETCHED, PUT_CHECKPOINT, PUT_GAP, RecordingGap
 from helios_desktop.core.migrations.samples import upgrade_samples
 from helios_desktop.core.model.compression import compress
-from helios_desktop.core.model.event_filter import Within
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_protocol.timestamps import EpochNs
 
 _EVENTS_PER_STEP: Final = 1_000
@@ -63,7 +63,7 @@ class TimeSlice:
         return self.run.clock_change_ns if self.first_seq == self.run.first_seq else None
 
 
-def time_slices(reader: JournalReader, within: Within) -> list[TimeSlice]:
+def time_slices(reader: JournalReader, within: TimeWindow) -> list[TimeSlice]:
     """Return one slice per monitoring run, which covers the run's observations received in `within`.
 
     The slices are in the order of the runs. Runs without an observation in that range are left out.
@@ -76,7 +76,7 @@ def time_slices(reader: JournalReader, within: Within) -> list[TimeSlice]:
     return [time_slice for time_slice in slices if time_slice is not None]
 
 
-def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> TimeSlice | None:
+def _run_slice(reader: JournalReader, run: RunRow, end: int, within: TimeWindow) -> TimeSlice | None:
     with reader.snapshot():
         of_run = "first_seq BETWEEN ? AND ?", run.first_seq, end
         oldest = reader.first_chunk(*of_run)
@@ -267,7 +267,7 @@ def insert_part(
 
         _copy_rows(reader, connection, part, run, lambda _count: None)
         # A gateway behind another one can have gaps that it will still fill.
-        gaps = gaps_within(reader, Within(start_ns, until_ns))
+        gaps = gaps_within(reader, TimeWindow(start_ns, until_ns))
         copy_gaps(connection, [gap for gap in gaps if gap.reason != NOT_FETCHED])
     return True
 
@@ -347,12 +347,12 @@ def copy_notes(connection: sqlite3.Connection, notes: Sequence[Note], parts: Seq
         ids.add(new_note.id)
 
 
-def gaps_within(reader: JournalReader, within: Within) -> list[RecordingGap]:
+def gaps_within(reader: JournalReader, within: TimeWindow) -> list[RecordingGap]:
     """Return the gaps that overlap a time range, oldest first."""
     return [gap for gap in reader.gaps() if within.overlaps(gap.since_ns, gap.until_ns)]
 
 
-def notes_within(reader: JournalReader, within: Within) -> list[Note]:
+def notes_within(reader: JournalReader, within: TimeWindow) -> list[Note]:
     """Return the notes that overlap a time range, oldest first."""
     notes = []
     for note in reader.notes():

@@ -20,8 +20,8 @@ from helios_desktop.core.journal.errors import (
 )
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, size_of
 from helios_desktop.core.system.threads import is_cancelled
-from helios_system.portable import sqlite_uri
-from helios_system.root import check_opened, check_owner, is_trusted, resolve_output
+from helios_system.compat import sqlite_uri
+from helios_system.root_safety import check_opened, check_owner, is_trusted, resolve_output
 
 BUSY_S: Final = 5.0
 _SMALL_TABLES: Final = ("run", "gap", "note", "meta")

@@ -4,7 +4,7 @@ import errno
 import sqlite3
 from typing import Final
 
-from helios_system.root import UntrustedError
+from helios_system.root_safety import UntrustedError
 
 
 class SchemaError(Exception):

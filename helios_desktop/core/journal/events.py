@@ -11,7 +11,7 @@ from msgspec.structs import astuple, replace
 from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.migrations.incidents import upgrade_fact
-from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact, summary
+from helios_desktop.core.model.event import Event, SerializedBody, restore_fact, store_fact, summary
 from helios_desktop.core.model.observation import Int64, Kind, Observation
 from helios_desktop.core.sources.registry import read_frame
 from helios_protocol.message_types import PERIODIC_TYPES
@@ -37,7 +37,7 @@ class _Details(Struct, frozen=True, gc=False, omit_defaults=True):
     """
 
     observation: ChunkLine
-    fact: StoredFact | None = None
+    fact: SerializedBody | None = None
     timestamp: str = ""
     evidence: tuple[ChunkLine | None, ...] = ()
     after_ns: Int64 | None = None

@@ -31,7 +31,7 @@ from helios_desktop.core.journal.errors import (
     reason_of,
 )
 from helios_desktop.core.journal.manifest import MANIFEST, Manifest, compute_manifest, encode_manifest
-from helios_desktop.core.journal.missing_source import missing_source
+from helios_desktop.core.journal.missing_plugin import missing_source
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import LOG_SOURCE
@@ -47,7 +47,7 @@ from helios_desktop.core.system.files import (
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.system.version import program_version
 from helios_protocol.timestamps import EpochNs
-from helios_system.portable import join_command
+from helios_system.compat import join_command
 
 LOGS_REMOVED: Final = "etcd log analysis was removed in 0.9.0; see the changelog (CHANGELOG.md)."
 _CHOOSE_RECORDING: Final = f"Choose a recording, a file named *.helios. Note that {LOGS_REMOVED}"

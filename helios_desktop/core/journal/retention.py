@@ -19,9 +19,9 @@ from typing import Final
 
 import msgspec
 
-from helios_desktop.core.journal.age import RunPart, count_expired, without_sleep
 from helios_desktop.core.journal.database import check_cancelled, open_journal, select_integers
 from helios_desktop.core.journal.errors import LowDiskSpaceError
+from helios_desktop.core.journal.expiry import RunPart, count_expired, without_sleep
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS
 from helios_desktop.core.journal.writer import delete_chunks
 from helios_desktop.core.model.formatting import amount_text

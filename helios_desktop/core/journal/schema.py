@@ -31,7 +31,7 @@ APPLICATION_ID: Final = 0x48_45_4C_49
 VERSION: Final = 4
 OWNER: Final = "owner"
 PLACES: Final = "places"
-"""A cluster finds its journal by these keys in `meta` (`histories.py`). A recording does not have them."""
+"""A cluster finds its journal by these keys in `meta` (`journal_lookup.py`). A recording does not have them."""
 CLOCK_DIFFERS: Final = "clock_differs"
 """This key is not empty if the servers' time last differed from ours by more than a day."""
 

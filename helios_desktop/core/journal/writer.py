@@ -85,13 +85,13 @@ class NewRun:
 
 
 @dataclass(frozen=True)
-class Describe:
+class UpdateMetadata:
     """An item for `Writer.write` that adds or replaces entries of the table `meta`, such as `{"cluster": "prod"}`."""
 
     about: Mapping[str, str]
 
 
-Item = RecordedObservation | Describe | Checkpoint | RecordingGap | PutNote | RemoveNote | NewRun
+Item = RecordedObservation | UpdateMetadata | Checkpoint | RecordingGap | PutNote | RemoveNote | NewRun
 
 
 class Writer:
@@ -197,7 +197,7 @@ class Writer:
                             self._write_gap(item)
                         case NewRun():
                             self._write_new_run(item)
-                        case Describe(about):
+                        case UpdateMetadata(about):
                             self._write_meta(about)
                         case PutNote(note):
                             notes.put(self._connection, note)

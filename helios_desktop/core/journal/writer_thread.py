@@ -30,9 +30,9 @@ from helios_desktop.core.journal.errors import (
 from helios_desktop.core.journal.notes import PutNote, RemoveNote
 from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.journal.retention import Retention
-from helios_desktop.core.journal.writer import Checkpoint, Describe, Item, NewRun, RecordingGap, Writer
+from helios_desktop.core.journal.writer import Checkpoint, Item, NewRun, RecordingGap, UpdateMetadata, Writer
 from helios_desktop.core.model.event import RecordedObservation
-from helios_desktop.core.model.event_budget import metrics_bytes
+from helios_desktop.core.model.event_cache import metrics_bytes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.system.files import WriterLock, inode_of, size_of
 from helios_protocol.timestamps import EpochNs
@@ -158,7 +158,7 @@ class WriteQueue:
         self.close_gap()  # the gap ends by the old clock
         self._batches.append(_Batch((run, checkpoint)))
 
-    def put_edit(self, item: PutNote | RemoveNote | Describe) -> None:
+    def put_edit(self, item: PutNote | RemoveNote | UpdateMetadata) -> None:
         """Queue a change of a note or of the table `meta`. It does not count towards the queue's `max_bytes`."""
         self._batches.append(_Batch((item,)))
         self.wake()
@@ -220,7 +220,7 @@ class WriteQueue:
             self._batches.append(_Batch((gap,)))
 
 
-class Opening(Enum):
+class OpenResult(Enum):
     """The result of opening a journal for writing.
 
     Attributes:
@@ -326,17 +326,17 @@ class WriterThread:
         self._started_ns: int | None = None
         self._last_seq = 0
 
-    def run(self, opened: Callable[[Opening], None]) -> None:
+    def run(self, opened: Callable[[OpenResult], None]) -> None:
         """Open the journal, and write the queued items until `stop`. This blocks, so use it as a thread's target.
 
         Args:
             opened: Called once, in that thread, with the result of the first attempt to open the journal. After
-                `Opening.BUSY` (another process is recording), this method returns at once.
+                `OpenResult.BUSY` (another process is recording), this method returns at once.
         """
         try:
             opening = self._open_first()
             opened(opening)
-            if opening is Opening.BUSY:
+            if opening is OpenResult.BUSY:
                 return
 
             self._check_pages()
@@ -360,17 +360,17 @@ class WriterThread:
 
     # Opening
 
-    def _open_first(self) -> Opening:
+    def _open_first(self) -> OpenResult:
         try:
             if not self._lock.acquire():
-                return Opening.BUSY
+                return OpenResult.BUSY
             self._open()
             self._update_status()
         except Exception as error:  # noqa: BLE001 - logged, and recording starts again
             self._fail(error)
         finally:
             self._is_opened = True
-        return Opening.FAILED if self.status.problem else Opening.RECORDING
+        return OpenResult.FAILED if self.status.problem else OpenResult.RECORDING
 
     def _check_pages(self) -> None:
         """Set a damaged journal aside before anything is added to it. That takes too long for the start to wait."""

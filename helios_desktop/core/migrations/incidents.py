@@ -6,7 +6,7 @@ import msgspec
 from msgspec import Meta, Struct
 
 from helios_desktop.core.migrations.steps import JsonObject, Step, apply_steps
-from helios_desktop.core.model.event import StoredFact
+from helios_desktop.core.model.event import SerializedBody
 from helios_desktop.core.model.formatting import length_text
 from helios_protocol.timestamps import NS
 
@@ -43,7 +43,7 @@ class _OldIncident(Struct):
     outage: dict[str, Any] | None = None
 
 
-def upgrade_fact(stored: StoredFact) -> StoredFact:
+def upgrade_fact(stored: SerializedBody) -> SerializedBody:
     """Convert an event's body to the current format. Event rows have no fold version, so every step runs.
 
     Raises:
@@ -54,7 +54,7 @@ def upgrade_fact(stored: StoredFact) -> StoredFact:
 
     incident = msgspec.json.decode(stored.body, type=JsonObject)
     apply_steps(STEPS, incident, fold_version=None)
-    return StoredFact(stored.type, msgspec.Raw(msgspec.json.encode(incident)))
+    return SerializedBody(stored.type, msgspec.Raw(msgspec.json.encode(incident)))
 
 
 def split_into_faults(stored: JsonObject) -> None:

@@ -13,12 +13,12 @@ from helios_desktop.core.model.event import (
     NodeReach,
     NodeRestarted,
     fact_summary,
-    one_line,
+    sanitize_line,
     summary,
 )
 from helios_desktop.core.model.event_types import EVENT_TYPES, OTHER_CLUSTER
 from helios_desktop.core.model.formatting import age_text, duration_text, latency_text, size_text
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.text_utils import as_sentence
 from helios_protocol.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
 from helios_protocol.timestamps import NS
 
@@ -51,7 +51,7 @@ def _words(event: Event, subject: str) -> tuple[str, str]:
     if isinstance(event.body, LeaderChange):
         return _in_term(f"{subject} {'was' if was_leader_already(event) else 'became'} leader", event.body.term)
     words = _words_about_cluster(event.body, subject) or _words_about_contact(event, subject)
-    text = one_line(fact_summary(event))
+    text = sanitize_line(fact_summary(event))
     return words or (text if subject in text else f"{subject}: {text}", "")
 
 
@@ -126,7 +126,7 @@ def change_sentence(event: Event) -> tuple[str, str]:
     """
     subject = subject_of(event)
     what, more = _words(event, subject)
-    what = one_line(what)
-    more = one_line(f"{more} {BY_THEN}" if event.follows_gap else more)
+    what = sanitize_line(what)
+    more = sanitize_line(f"{more} {BY_THEN}" if event.follows_gap else more)
     peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""
     return (what, more) if more else (as_sentence(what, subject, peer), "")

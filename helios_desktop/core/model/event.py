@@ -15,10 +15,10 @@ from helios_desktop.core.model.formatting import age_text, duration_text, latenc
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.message_summaries import message_summary
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
-from helios_desktop.core.model.sentences import members_text, plural
+from helios_desktop.core.model.text_utils import members_text, plural
 from helios_protocol.message_types import SUBSCRIPTIONS
 from helios_protocol.messages import Body, PeerChange, Snapshot, StateChange
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
 from helios_protocol.topics import Topic
 
@@ -464,19 +464,19 @@ _FACT_TYPES: Final = {fact.__name__: fact for fact in (*Body.__subclasses__(), *
 _encode: Final = msgspec.json.Encoder().encode
 
 
-class StoredFact(Struct, frozen=True, gc=False):
+class SerializedBody(Struct, frozen=True, gc=False):
     """An event's body as `store_fact` encodes it: its class name (`type`, such as `Gap`) and its JSON (`body`)."""
 
     type: str
     body: msgspec.Raw
 
 
-def store_fact(fact: Fact) -> StoredFact:
+def store_fact(fact: Fact) -> SerializedBody:
     """Encode an event's body as its class name and its JSON, which `restore_fact` decodes."""
-    return StoredFact(type(fact).__name__, msgspec.Raw(_encode(fact)))
+    return SerializedBody(type(fact).__name__, msgspec.Raw(_encode(fact)))
 
 
-def restore_fact(stored: StoredFact) -> Fact:
+def restore_fact(stored: SerializedBody) -> Fact:
     """Decode an event's body that `store_fact` has encoded.
 
     Raises:
@@ -496,12 +496,12 @@ _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e
 
 
 def summary(event: Event) -> str:
-    """Return the summary of the event's body, made safe by `one_line` and cut to `MAX_CHARACTERS`.
+    """Return the summary of the event's body, made safe by `sanitize_line` and cut to `MAX_CHARACTERS`.
 
     `(by this time)` is appended if `event.follows_gap`.
     """
     text = fact_summary(event)
-    return one_line(f"{text} {BY_THEN}" if event.follows_gap else text)
+    return sanitize_line(f"{text} {BY_THEN}" if event.follows_gap else text)
 
 
 def fact_summary(event: Event) -> str:
@@ -509,7 +509,7 @@ def fact_summary(event: Event) -> str:
     return message_summary(event.body) if isinstance(event.body, Body) else event.body.summary(event.type)
 
 
-def one_line(text: str, most: int = MAX_CHARACTERS) -> str:
+def sanitize_line(text: str, most: int = MAX_CHARACTERS) -> str:
     """Make an untrusted text safe to show in one line.
 
     Args:

@@ -22,7 +22,7 @@ class Severity(IntEnum):
     CRITICAL = 3
 
 
-SEVERITY_SIGNS: Final = {Severity.INFO: "·", Severity.NOTICE: "◆", Severity.WARNING: "▲", Severity.CRITICAL: "✕"}
+SEVERITY_SYMBOLS: Final = {Severity.INFO: "·", Severity.NOTICE: "◆", Severity.WARNING: "▲", Severity.CRITICAL: "✕"}
 """The window, the terminal and reports use these signs, so that a severity is never shown by colour alone."""
 
 

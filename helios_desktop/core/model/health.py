@@ -1,6 +1,6 @@
 """The one view of a cluster: who leads, who takes part, whether writes work, and what is wrong.
 
-`view.py` computes it, and the state keeps it. Window, terminal, page, alerts, API and report only print it.
+`view_context.py` computes it, and the state keeps it. Window, terminal, page, alerts, API and report only print it.
 """
 
 from collections.abc import Mapping
@@ -12,8 +12,8 @@ from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Clue, Votes
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import DurationNs, EpochNs
 

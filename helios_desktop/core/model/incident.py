@@ -10,14 +10,14 @@ from msgspec.structs import replace
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import as_sentence, members_text
+from helios_desktop.core.model.text_utils import as_sentence, members_text
 from helios_desktop.core.model.times import TimeBounds
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
-CALM_NS: Final = 30 * NS
+STABLE_NS: Final = 30 * NS
 """An incident closes after this time without trouble. A gateway can take that long to report a restart."""
 _SERIOUS_NS: Final = 8 * NS  # in our runs, an election of the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
@@ -242,7 +242,7 @@ class Outage(Struct, frozen=True, gc=False):
         return as_sentence(self.phrase, *self.observed)
 
 
-class Ending(StrEnum):
+class EndReason(StrEnum):
     """Why a fault is over."""
 
     RECOVERED = "recovered"  # reports show that all is well again
@@ -338,7 +338,7 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     """No report has shown the end yet. A span that is not open never changes."""
     is_begin_seen: bool = True
     is_end_seen: bool = True
-    ending: Ending = Ending.RECOVERED
+    ending: EndReason = EndReason.RECOVERED
     was_leader: bool = False
     detail: str = ""
     value: float | None = None
@@ -381,7 +381,7 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     since_ns: EpochNs
     until_ns: EpochNs | None = None
     severity: Severity = Severity.WARNING
-    ending: Ending | None = None
+    ending: EndReason | None = None
     is_probable: bool = False
     is_past: bool = False
     is_begin_seen: bool = True
@@ -395,10 +395,10 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         """The sort key by which `max` finds the most important fault.
 
         The elements are: whether the fault lasts and is more than a notice; its severity; whether its damage is
-        permanent (`Ending.EXPIRED`); and its length in nanoseconds, or `-since_ns` while the fault lasts.
+        permanent (`EndReason.EXPIRED`); and its length in nanoseconds, or `-since_ns` while the fault lasts.
         """
         is_pressing = self.until_ns is None and self.severity > Severity.NOTICE
-        return is_pressing, self.severity, self.ending is Ending.EXPIRED, (self.until_ns or 0) - self.since_ns
+        return is_pressing, self.severity, self.ending is EndReason.EXPIRED, (self.until_ns or 0) - self.since_ns
 
     @property
     def is_length_unknown(self) -> bool:
@@ -585,7 +585,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return None if self.is_closed else self.over_ns
 
     @property
-    def ending(self) -> Ending | None:
+    def ending(self) -> EndReason | None:
         """How the last fault ended; None while the incident is open."""
         if not self.is_closed:
             return None

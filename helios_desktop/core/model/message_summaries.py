@@ -3,7 +3,7 @@
 from functools import singledispatch
 
 from helios_desktop.core.model.formatting import UNKNOWN, age_text, latency_text, size_text
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 from helios_protocol.messages import (
     Body,
     CustomMetrics,
@@ -21,7 +21,7 @@ from helios_protocol.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_protocol.names import name_order
+from helios_protocol.sorting import name_order
 from helios_protocol.timestamps import parse_duration
 
 

@@ -8,10 +8,10 @@ from typing import Any, Final, TypeVar, get_args, get_type_hints
 from msgspec import Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.member_report import Sourced
 from helios_desktop.core.model.observation import Kind, Observation, connection_change, connection_observation
-from helios_desktop.core.model.report import Sourced
 from helios_protocol.timestamps import DurationNs, EpochNs, TimeKind
-from helios_system.portable import elapsed_ns
+from helios_system.compat import elapsed_ns
 
 
 def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], EpochNs]:

@@ -6,16 +6,16 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.series_limits import EXPIRES_DAYS
+from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.model.thresholds import EXPIRES_DAYS
 from helios_desktop.core.sources.check_results import (
     CheckStep,
     Outcome,
@@ -40,7 +40,7 @@ from helios_desktop.core.sources.net.x509 import X509
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import GatewaySession, SessionOptions, SourceSession
 from helios_protocol.messages import Malformed, ServerError, Status
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import in_background
 
@@ -244,7 +244,7 @@ class WatchedSession:
         return bool(holds())
 
     def _on_observation(self, observation: Observation) -> None:
-        self.state, events = fold(self.state, observation)
+        self.state, events = apply_observation(self.state, observation)
 
         connection = self.observer.connection
         self.reached.add(connection.phase)
@@ -426,7 +426,7 @@ class MemberChecks:
             return _failed(session.failure or Failure(Cause.TIMEOUT), address)
 
         text = _status_text(observer)
-        state, _events = fold(session.state, tick(session.state.now_ns))
+        state, _events = apply_observation(session.state, tick(session.state.now_ns))
         problems = [finding.text for finding in state.health.findings if finding.level is not Health.HEALTHY]
         return note(text, " ".join(problems)) if problems else ok(text)
 

@@ -9,10 +9,10 @@ from helios_desktop.core.cluster.health.data_comparison import ComparedData, com
 from helios_desktop.core.cluster.rules.adviser import adviser_of
 from helios_desktop.core.cluster.rules.rule import Procedure
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.text_utils import names_text
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.source import ComparingSession, DataPosition
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 
 MAX_COMPARISONS: Final = 4
 """A difference needs two, and a compaction can spoil one. Each of them costs every member a read of its database."""

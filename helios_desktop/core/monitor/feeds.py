@@ -13,7 +13,7 @@ from typing import Final, Protocol
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError
-from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, restore_foreign
+from helios_desktop.core.cluster.checkpoint_recovery import restore_checked, restore_foreign
 from helios_desktop.core.cluster.history.series_store import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.writer import Checkpoint

@@ -11,7 +11,7 @@ from typing import Any
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.short_names import ShortNames, short_names
-from helios_desktop.core.monitor.histories import ClusterKey, key_of
+from helios_desktop.core.monitor.journal_lookup import ClusterKey, key_of
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_system.tasks import Tasks, shielded
@@ -69,7 +69,7 @@ class OpenCluster:
         return key_of(self.config)
 
     @property
-    def is_running_past(self) -> bool:
+    def is_seeding(self) -> bool:
         """Whether this is the demo, and it has nothing to show yet because it is still simulating its history."""
         return self.demo is not None and self.config.past is not None and not self.is_ready.is_set()
 

@@ -24,7 +24,7 @@ from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.threads import in_thread
 from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.messages import MAX_MEMBERS
-from helios_system.root import check_trusted
+from helios_system.root_safety import check_trusted
 
 _MAX_BYTES: Final = 1024 * 1024
 _SOCKET_STARTS: Final = ("/", "@")

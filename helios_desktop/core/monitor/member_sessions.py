@@ -10,11 +10,12 @@ from weakref import WeakSet
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.silence import due_for_retry
+from helios_desktop.core.cluster.health.unresponsive import due_for_retry
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.formatting import size_text
+from helios_desktop.core.model.member_report import safe_name
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -24,23 +25,22 @@ from helios_desktop.core.model.observation import (
     connection_change,
     connection_observation,
 )
-from helios_desktop.core.model.report import safe_name
-from helios_desktop.core.monitor.allowance import (
+from helios_desktop.core.monitor.known_members import KnownMembers
+from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
+from helios_desktop.core.monitor.rate_limit import (
     MAX_FOUND_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
     TRIES_PER_MINUTE,
-    Allowance,
+    FixedWindowLimiter,
     journal_bytes,
 )
-from helios_desktop.core.monitor.known_members import KnownMembers
-from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.retry import Retries
-from helios_desktop.core.sources.pace import Pace
+from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.rejected_session import RejectedSession
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
@@ -57,7 +57,7 @@ class SessionOwner(Protocol):
     """What sessions need to know about their `Monitor`."""
 
     config: ClusterConfig
-    pace: Pace
+    poll_rate: PollRate
 
     @property
     def state(self) -> ClusterState:
@@ -120,13 +120,13 @@ class MemberSessions:
         """Closing sessions whose last observations must not overwrite the state of their successors."""
         self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
         """The first exception that an observation of a session raises, or None if the session has sent too much."""
-        self._allowances: dict[str, Allowance] = {}
+        self._limiters: dict[str, FixedWindowLimiter] = {}
         """How many bytes each session can add to the journal."""
 
         # Members that the user has not named
-        self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
+        self._new_sessions = FixedWindowLimiter(NEW_SESSIONS_PER_MINUTE)
         self._has_too_many_members = False
-        self._tries = Allowance(TRIES_PER_MINUTE)
+        self._tries = FixedWindowLimiter(TRIES_PER_MINUTE)
         self._discovered: dict[str, str] = {}
         """The members that a source has discovered, by session. An address may have belonged to another member."""
         self._may_recall = True
@@ -264,14 +264,14 @@ class MemberSessions:
     def spend(self, applied: Sequence[RecordedObservation]) -> None:
         """Charge the journal bytes of newly applied observations to their sessions. Call it after each batch.
 
-        A session that exceeds its `Allowance` of bytes per minute is ended.
+        A session that exceeds its `FixedWindowLimiter` of bytes per minute is ended.
         """
         now_ns = self._steady_ns()
         # A relayed monitor has only one session, which is charged for all observers.
         relay = next(iter(self.by_name), None) if self._owner.is_relayed else None
         for observer, size in journal_bytes(applied).items():
             name = relay or observer
-            is_exceeded = name in self._allowances and not self._allowances[name].spend(size, now_ns)
+            is_exceeded = name in self._limiters and not self._limiters[name].spend(size, now_ns)
             if is_exceeded and not self._session_ends[name].done():
                 self._session_ends[name].set_result(None)
 
@@ -282,22 +282,22 @@ class MemberSessions:
 
         async def run() -> None:
             while self.by_name.get(name) is session:  # otherwise its member was removed
-                allowance = self._allowances[name]
+                limiter = self._limiters[name]
                 end = self._session_ends[name]
                 await run_until_first_end(session.run(), _raise_result(end))
                 if end.cancelled() or not end.done():
                     return
 
-                _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, allowance.pause_s)
+                _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, limiter.pause_s)
                 backoff = ConnectionChange(
                     phase=Phase.BACKOFF,
                     cause=Cause.TOO_MUCH_DATA,
-                    detail=f"{size_text(allowance.per_minute)} per minute",
+                    detail=f"{size_text(limiter.per_minute)} per minute",
                     attempt=1,
-                    retry_at_ns=self._steady_ns() + round(allowance.pause_s * NS),
+                    retry_at_ns=self._steady_ns() + round(limiter.pause_s * NS),
                 )
                 replace_session(backoff)
-                await asyncio.sleep(allowance.pause_s)
+                await asyncio.sleep(limiter.pause_s)
 
         def on_failure(error: Exception, pause_s: float) -> None:
             replace_session(internal_error(error, self._steady_ns(), pause_s))
@@ -318,7 +318,7 @@ class MemberSessions:
         config = self._owner.config
         source = SOURCES[address.source]
         self._session_ends[name] = asyncio.get_running_loop().create_future()
-        self._allowances[name] = Allowance(source.max_bytes_per_minute)
+        self._limiters[name] = FixedWindowLimiter(source.max_bytes_per_minute)
         self._targets[name] = self._target(address, node)
 
         def on_observation(observation: Observation) -> None:
@@ -333,7 +333,7 @@ class MemberSessions:
             now_ns=self._steady_ns,
             rng=self._rng,
             phase_ns=self._phase_ns,
-            pace=self._owner.pace,
+            poll_rate=self._owner.poll_rate,
             node=node,
             topics=config.topics,
             epoch=0 if observer is None else observer.connection.epoch,
@@ -351,7 +351,7 @@ class MemberSessions:
     def stop(self, name: str) -> None:
         """Stop and remove the session with this observer name. Raises `KeyError` if it is not in `by_name`."""
         self.by_name.pop(name).stop()
-        for by_session in (self._discovered, self._session_ends, self._allowances, self._targets):
+        for by_session in (self._discovered, self._session_ends, self._limiters, self._targets):
             by_session.pop(name, None)
 
     # Following the member list
@@ -365,11 +365,11 @@ class MemberSessions:
             return False
         return safe_name(name) == name and self._spend_one(self._new_sessions, "new members")
 
-    def _spend_one(self, allowance: Allowance, what: str) -> bool:
-        is_first_refusal = not allowance.is_exceeded
-        is_allowed = allowance.spend(1, self._steady_ns())
+    def _spend_one(self, limiter: FixedWindowLimiter, what: str) -> bool:
+        is_first_refusal = not limiter.is_exceeded
+        is_allowed = limiter.spend(1, self._steady_ns())
         if not is_allowed and is_first_refusal:
-            _log.warning("more than %d %s in one minute; the others must wait", allowance.per_minute, what)
+            _log.warning("more than %d %s in one minute; the others must wait", limiter.per_minute, what)
         return is_allowed
 
     @property

@@ -21,12 +21,12 @@ from itertools import islice
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.cluster.continuation import first_tick
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.history.series_store import SeriesStore
+from helios_desktop.core.cluster.offline_changes import first_tick
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener
 from helios_desktop.core.cluster.state import ClusterState, LastSeen, observers_by_node
-from helios_desktop.core.config.cluster_config import ClusterConfig, EarlierObservations
+from helios_desktop.core.config.cluster_config import ClusterConfig, SeedHistory
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError
@@ -54,7 +54,7 @@ from helios_desktop.core.monitor.relay import NamedCheckpoint, read_relayed
 from helios_desktop.core.recordings.projection_writer import ProjectionWriter, checkpoint_of
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError
-from helios_desktop.core.sources.pace import Pace
+from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, MemberSource
 from helios_desktop.core.system.time_zone import reload_time_zone
@@ -120,7 +120,7 @@ class Monitor:
         config: How to connect, with the current topics. A gateway that relays can add the name and label of its
             cluster.
         clock: Converts the steady time to the time that is shown and recorded.
-        pace: How often its sessions poll.
+        poll_rate: How often its sessions poll.
         doubt: The latest event that says that this may be another cluster; None if there was none.
         feed: Where its observations come from. The feeds replace each other.
     """
@@ -142,7 +142,7 @@ class Monitor:
         self.doubt: Event | None = None
         self._last_seen = last_seen if config.past is None else None
         self.config = config
-        self.pace = Pace(config.slowdown, rng.random())
+        self.poll_rate = PollRate(config.slowdown, rng.random())
         self.clock = Clock(now_ns, wall_ns or now_ns)
         self.feed: Feed = DirectFeed(self)
 
@@ -224,7 +224,7 @@ class Monitor:
         """Encode the current state and all samples in memory as a checkpoint. Nothing is written to the journal."""
         return checkpoint_of(self._projection, {})
 
-    async def run_past(self) -> None:
+    async def apply_seed_history(self) -> None:
         """Apply and record `config.past`, the earlier observations from the demo, if there are any.
 
         The event loop runs between batches. Listeners are not called, so the past raises no alert. `run` does this
@@ -233,7 +233,7 @@ class Monitor:
         if self.config.past is not None:
             await self._apply_past(self.config.past.catch_up())
 
-    async def _finish_past(self, past: EarlierObservations) -> None:
+    async def _finish_past(self, past: SeedHistory) -> None:
         """Extend the demo's history until the event loop is responsive, then switch to real time.
 
         On a slow machine, the window's first frames block the loop for many seconds. In real time, that would be
@@ -298,7 +298,7 @@ class Monitor:
         if throttle is None:
             return
         # Unknown health is no trouble: overload itself causes it, and more polls would add to that.
-        self.pace.follow(throttle.level, self.clock.steady_ns(), is_calm=not self.state.open_incidents)
+        self.poll_rate.follow(throttle.level, self.clock.steady_ns(), is_stable=not self.state.open_incidents)
         if self._journal is not None:
             self._journal.appender.set_overloaded(is_overloaded=throttle.level > 0)
 

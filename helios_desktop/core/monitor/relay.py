@@ -19,8 +19,8 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import Colour
 from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.model.member_report import safe_name
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import safe_name
 from helios_desktop.core.sources.net.address import short_name
 from helios_protocol.json_codec import DECODE_ERRORS
 

@@ -15,7 +15,7 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
-from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.recordings.seek import position_at
 from helios_desktop.core.system.files import WriterLock
 
 _log = logging.getLogger(__name__)

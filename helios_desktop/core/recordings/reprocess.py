@@ -29,7 +29,7 @@ from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Item, Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
-from helios_desktop.core.recordings.state_at import ReplayStep, replay_steps, restore_checkpoint
+from helios_desktop.core.recordings.seek import ReplayStep, replay_steps, restore_checkpoint
 from helios_desktop.core.system.version import program_version
 
 _BATCH: Final = 1_000
@@ -224,7 +224,9 @@ def write_run(writer: Writer, meta: Mapping[str, str], observations: Sequence[Ob
     return projection
 
 
-def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress) -> None:
+def reprocess_slices(
+    writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress
+) -> None:
     """Write slices with events that are derived again, and copy all gaps and notes.
 
     Args:

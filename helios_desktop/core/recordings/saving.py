@@ -41,9 +41,9 @@ from helios_desktop.core.journal.manifest import Manifest, cluster_meta
 from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.model.event_filter import Within
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.recordings.reprocess import OnProgress, refold_slices, start_checkpoints
+from helios_desktop.core.recordings.reprocess import OnProgress, reprocess_slices, start_checkpoints
 from helios_protocol.timestamps import EpochNs
 
 
@@ -71,7 +71,7 @@ def save(
         RecordingError: A file cannot be read or written, or `target` is `source`. The message is for the user.
         CancelledError: The job of this thread was cancelled.
     """
-    within = Within(since_ns, until_ns)
+    within = TimeWindow(since_ns, until_ns)
     with ExitStack() as stack:
         reader = stack.enter_context(_reading(source, target))
         slices = time_slices(reader, within)
@@ -120,7 +120,7 @@ def concatenate(
             _copy(new, reader, [part], work)
             copied.append((reader, part))
         for reader in readers:
-            _copy_gaps_and_notes(new, reader, [part for source, part in copied if source is reader], Within())
+            _copy_gaps_and_notes(new, reader, [part for source, part in copied if source is reader], TimeWindow())
         Writer(new.connection).describe(cluster_meta(copied[-1][0].meta()))
         return _finished(new, now_ns, work)
 
@@ -173,7 +173,7 @@ def _copy(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart], work: 
             copy_part(reader, new.connection, part, work.advance)
 
 
-def _copy_gaps_and_notes(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart], within: Within) -> None:
+def _copy_gaps_and_notes(new: NewFile, reader: JournalReader, parts: Sequence[CopyPart], within: TimeWindow) -> None:
     with new.connection:
         copy_gaps(new.connection, gaps_within(reader, within))
         copy_notes(new.connection, notes_within(reader, within), parts)
@@ -199,7 +199,7 @@ def _empty(source: Path, *, has_bounds: bool) -> str:
 def all_slices(reader: JournalReader) -> list[TimeSlice]:
     """Return one slice per run that has observations, covering the whole run. Raises `RecordingError` on damage."""
     with reading(reader.path):
-        return time_slices(reader, Within())
+        return time_slices(reader, TimeWindow())
 
 
 def _run_key(time_slice: TimeSlice) -> RunKey:
@@ -312,10 +312,10 @@ def rebuild(
         raise RecordingError(f"{target} is the source recording. Choose another file name.")
     with open_reader(source) as reader, new_recording(target) as new:
         with reading(source), reader.snapshot():
-            slices = time_slices(reader, Within())
+            slices = time_slices(reader, TimeWindow())
             work = Progress(_size(slices), progress)
             writer = Writer(new.connection)
-            refold_slices(writer, reader, slices, work.advance)
+            reprocess_slices(writer, reader, slices, work.advance)
             writer.describe(cluster_meta(reader.meta()))
         _detach_notes(new)
         return _finished(new, now_ns, work)

@@ -6,8 +6,8 @@ from typing import Generic, TypeVar
 
 from msgspec import Struct
 
+from helios_desktop.core.model.member_report import Capabilities, MemberReport
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Capabilities, MemberReport
 from helios_protocol.messages import DecodedFrame, Status
 from helios_protocol.timestamps import DurationNs, OffsetNs
 from helios_protocol.topics import Topic
@@ -15,7 +15,7 @@ from helios_protocol.topics import Topic
 M = TypeVar("M")
 
 
-class Reading(Struct, Generic[M], frozen=True, gc=False):
+class ParseResult(Struct, Generic[M], frozen=True, gc=False):
     """What a `Reader` has derived from one observation.
 
     The fields from `frame` on are only for sources that push messages.
@@ -76,5 +76,5 @@ class Reader(Generic[M]):
 
     memory: type[M]
     capabilities: Capabilities
-    read: Callable[[M, MemberReport, Observation, Sequence[M]], Reading[M]]
+    read: Callable[[M, MemberReport, Observation, Sequence[M]], ParseResult[M]]
     status_message: Callable[[M], Status | None] = lambda _memory: None

@@ -1,7 +1,7 @@
 """What a source is: a kind of cluster that can be watched. `registry.py` lists all of them.
 
 A source has a folder of its own, and a plugin (`core/plugin.py`) adds each one but Helios.
-It produces observations; its reader turns them into the report of a member (`core/model/report.py`), live and in a
+It produces observations; its reader turns them into the report of a member (`core/model/member_report.py`), live and in a
 replay alike. Each class below states what all sources of its kind guarantee:
 
     Source             a name, a reader, addresses, sessions and a connection check
@@ -23,7 +23,7 @@ from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.proxies import FindProxy
-from helios_desktop.core.sources.pace import Pace
+from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.reader import Reader
 from helios_protocol.messages import Body
 from helios_protocol.timestamps import EpochNs
@@ -56,7 +56,7 @@ class SessionOptions:
         now_ns: Returns the time, by a clock that is never set.
         rng: The source of jitter for retries.
         phase_ns: A session that polls does so this long after each multiple of its period.
-        pace: How often a session polls, if it does. It can change at any time.
+        poll_rate: How often a session polls, if it does. It can change at any time.
         node: The node to ask the server about, or that a member list has named for this address; otherwise None.
         topics: The initial subscription.
         epoch: The number of the last connection of an earlier session with this name, since epochs must be unique.
@@ -76,7 +76,7 @@ class SessionOptions:
     now_ns: Callable[[], EpochNs]
     rng: random.Random = field(default_factory=random.Random)
     phase_ns: int = 0
-    pace: Pace = field(default_factory=Pace)
+    poll_rate: PollRate = field(default_factory=PollRate)
     node: str | None = None
     topics: frozenset[Topic] = ALL_TOPICS
     epoch: int = 0

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import IO, Final, Self
 
 from helios_desktop.core.system.files import LOCK, PARTS, is_locked, temporary_sibling
-from helios_system.root import keep_permissions, resolve_output
+from helios_system.root_safety import keep_permissions, resolve_output
 
 DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 _NO_PERMISSION: Final = frozenset({errno.EACCES, errno.EPERM, errno.EROFS})

@@ -12,7 +12,7 @@ from typing import Any, TextIO
 import click
 
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 
 
 class OutputError(click.ClickException):
@@ -44,7 +44,7 @@ def run_program(program: click.Command, name: str, arguments: Sequence[str] | No
         program: The top-level command.
         name: The program's name, for the usage text and for shell completion.
         arguments: The command line without the program's name; None for `sys.argv[1:]`.
-        **extra: Passed to the command's `click.Context`.
+        **extra: Passed to the command's `click.DerivedRowBuilder`.
 
     Returns:
         The result of the command, or the exit code after an option such as `--help`.

@@ -4,8 +4,8 @@ import os
 from pathlib import Path
 
 from helios_desktop.core.system.version import PROGRAM
-from helios_system.portable import IS_WINDOWS
-from helios_system.root import use_own_folders
+from helios_system.compat import IS_WINDOWS
+from helios_system.root_safety import use_own_folders
 
 
 def prepare_environment() -> None:

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from helios_system.root import resolve_output
+from helios_system.root_safety import resolve_output
 
 if TYPE_CHECKING:
     from filelock import FileLock

@@ -15,8 +15,8 @@ from helios_desktop.core.model.incident import (
     Incident,
 )
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.sentences import members_text
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.text_utils import members_text
+from helios_protocol.sorting import sorted_names
 
 MAX_EVIDENCE: Final = 4
 

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import nodes_of
 from helios_desktop.core.model.times import RangeS
-from helios_desktop.core.timeline.hindsight import is_trouble
+from helios_desktop.core.timeline.historical_health import is_trouble
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS, EpochNs
 

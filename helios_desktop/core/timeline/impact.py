@@ -6,7 +6,7 @@ from helios_desktop.core.cluster.rules.load import slow_writes
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import Zone, age_text, time_text
 from helios_desktop.core.model.incident import ELECTED_CLUE, NOTICEABLE_S, WITHDRAWAL, Certainty, Incident, Outage
-from helios_desktop.core.model.sentences import as_sentence, capitalized, plural
+from helios_desktop.core.model.text_utils import as_sentence, capitalized, plural
 from helios_protocol.timestamps import NS
 
 

@@ -15,7 +15,7 @@ from helios_desktop.core.model.event import Event, LeaderChange, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
 from helios_desktop.core.model.incident import Fault, Incident, Outage
-from helios_desktop.core.model.report import Role, role_of
+from helios_desktop.core.model.member_report import Role, role_of
 from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.messages import Malformed, StateChange, Unknown
 from helios_protocol.timestamps import DurationNs, EpochNs
@@ -256,7 +256,7 @@ class Query(Struct, frozen=True):
 def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
     """Return the default category of an event's timeline row.
 
-    `Context` later changes it to `RowKind.STEPS` if another row already reports the same fact.
+    `DerivedRowBuilder` later changes it to `RowKind.STEPS` if another row already reports the same fact.
 
     Args:
         event_type: As in `Event.type`. An unknown type is `RowKind.OTHER`.

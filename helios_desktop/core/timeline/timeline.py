@@ -21,9 +21,9 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import Zone, date_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.recordings.state_at import run_ends, state_before
-from helios_desktop.core.timeline.context import CONTEXT_TYPES, Context, note_row
-from helios_desktop.core.timeline.faults import end_words
+from helios_desktop.core.recordings.seek import run_ends, state_before
+from helios_desktop.core.timeline.derived_rows import CONTEXT_TYPES, DerivedRowBuilder, note_row
+from helios_desktop.core.timeline.fault_rows import end_words
 from helios_desktop.core.timeline.grouping import LANDMARKS
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
@@ -117,7 +117,7 @@ class Timeline:
 
     def _clear(self) -> None:
         self._index = EventIndex(self._reader)
-        self._context = Context(is_recorded=self._reader is not None)
+        self._context = DerivedRowBuilder(is_recorded=self._reader is not None)
         self._periodic = None if self._reader is None else PeriodicMessages(self._reader)
         self._live: LiveUpdate | None = None
 

@@ -15,7 +15,7 @@ from helios_desktop.core.sources.source import (
 )
 from helios_desktop.etcd.addresses import NAME, PORTS, etcd_endpoints, find_proxy, parse_own_address
 from helios_desktop.etcd.distributions import DEFAULT_PORT
-from helios_desktop.etcd.live.access import local_access
+from helios_desktop.etcd.live.local_config import local_access
 from helios_desktop.etcd.live.reader import READER
 
 _EXTRA_MODULES: Final = ("grpclib", "h2", "h11", "google", "google.protobuf")

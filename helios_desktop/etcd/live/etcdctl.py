@@ -6,8 +6,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.model.member_report import Capabilities
 from helios_desktop.core.model.observation import ToolAccess
-from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.etcd.distributions import programs_of
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from helios_desktop.core.model.member_report import PeerRoundTrip, Sourced
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import PeerRoundTrip, Sourced
 from helios_desktop.etcd.live.metrics import SENT, Scrape
 from helios_protocol.timestamps import NS, EpochNs
 

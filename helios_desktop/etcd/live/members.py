@@ -12,13 +12,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.live.connector import Connector
-from helios_desktop.etcd.live.front import sample_members, through_front
+from helios_desktop.etcd.live.load_balancer import sample_members, through_front
 from helios_desktop.etcd.live.responses import Member, MemberList, StatusResponse, sender_of
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient

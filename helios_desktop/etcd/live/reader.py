@@ -7,8 +7,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation
-from helios_desktop.core.model.report import (
+from helios_desktop.core.model.member_report import (
     Capabilities,
     Certificate,
     Contact,
@@ -22,7 +21,8 @@ from helios_desktop.core.model.report import (
     with_measurement,
     with_status,
 )
-from helios_desktop.core.sources.reader import Reader, Reading
+from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation
+from helios_desktop.core.sources.reader import ParseResult, Reader
 from helios_desktop.etcd.live import metrics
 from helios_desktop.etcd.live.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
 from helios_desktop.etcd.live.metrics import Scrape
@@ -99,7 +99,7 @@ _Read = tuple[EtcdMemory, MemberReport] | None
 
 def read(
     memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
-) -> Reading[EtcdMemory]:
+) -> ParseResult[EtcdMemory]:
     """Return the memory and the report after an observation. No text raises an exception."""
     if observation.kind is Kind.CONNECTION:
         return _read_connection(memory, report, observation)
@@ -119,22 +119,22 @@ def read(
         result = _read_data_hash(memory, report, observation)
 
     if result is None:
-        return Reading(memory, report, is_malformed=True)
-    return Reading(*result)
+        return ParseResult(memory, report, is_malformed=True)
+    return ParseResult(*result)
 
 
-def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Observation) -> Reading[EtcdMemory]:
+def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Observation) -> ParseResult[EtcdMemory]:
     memory = replace(memory, link_bytes=())
     if report.timed_out:
         report = replace(report, timed_out=None)
 
     change = parse(ConnectionChange, observation.text)
     if change is None or not change.source:
-        return Reading(memory, report)
+        return ParseResult(memory, report)
     return _with_pace(memory, report, change)
 
 
-def _with_pace(memory: EtcdMemory, report: MemberReport, change: ConnectionChange) -> Reading[EtcdMemory]:
+def _with_pace(memory: EtcdMemory, report: MemberReport, change: ConnectionChange) -> ParseResult[EtcdMemory]:
     capabilities = replace(
         CAPABILITIES,
         status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
@@ -142,7 +142,7 @@ def _with_pace(memory: EtcdMemory, report: MemberReport, change: ConnectionChang
         slowdown=change.slowdown,
         tool=change.tool,
     )
-    return Reading(replace(memory, slowdown=change.slowdown), report, capabilities)
+    return ParseResult(replace(memory, slowdown=change.slowdown), report, capabilities)
 
 
 def _read_member_list(

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.report import Alarm, Role, safe_name
+from helios_desktop.core.model.member_report import Alarm, Role, safe_name
 from helios_desktop.core.sources.net.address import WILDCARD_HOSTS
 from helios_desktop.etcd.live.metrics import Amount
 from helios_protocol.json_codec import DECODE_ERRORS

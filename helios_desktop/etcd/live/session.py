@@ -1,7 +1,7 @@
 """Watches one etcd member: reads its status every second, its metrics every 2 s, and the member list if it may differ.
 
 Status and metrics are read independently, because each can hang while the other responds. If neither does, a TCP
-handshake shows whether the machine is there. `SessionOptions.pace` multiplies both periods.
+handshake shows whether the machine is there. `SessionOptions.poll_rate` multiplies both periods.
 """
 
 import asyncio
@@ -31,7 +31,7 @@ from helios_desktop.core.sources.source import DataPosition, SessionOptions
 from helios_desktop.etcd.live.certificate_watch import CertificateWatch
 from helios_desktop.etcd.live.connector import Connector, is_forwarded
 from helios_desktop.etcd.live.etcdctl import with_user
-from helios_desktop.etcd.live.front import list_of_seen, member_behind, read_from
+from helios_desktop.etcd.live.load_balancer import list_of_seen, member_behind, read_from
 from helios_desktop.etcd.live.members import MemberFinder, may_list_differ
 from helios_desktop.etcd.live.metrics import Metrics, scrape_of
 from helios_desktop.etcd.live.responses import (
@@ -105,8 +105,8 @@ class EtcdSession:
         """The member that had this address before; None once the server has proved to be of the same cluster."""
 
         self._now_ns = options.now_ns
-        self._pace = options.pace
-        self._slowdown = options.pace.promised
+        self._poll_rate = options.poll_rate
+        self._slowdown = options.poll_rate.promised
         """The slowdown that was last announced to the fold."""
 
         self._epoch = options.epoch
@@ -220,8 +220,8 @@ class EtcdSession:
 
         All members are polled at the same time, so that their indices can be compared.
         """
-        if self._slowdown != self._pace.promised:
-            self._slowdown = self._pace.promised
+        if self._slowdown != self._poll_rate.promised:
+            self._slowdown = self._poll_rate.promised
             change = ConnectionChange(self._phase, slowdown=self._slowdown, tool=self._tool)
             text = msgspec.json.encode(change).decode()
             self._on_observation(
@@ -235,7 +235,7 @@ class EtcdSession:
                 )
             )
 
-        period_ns *= self._pace.slowdown
+        period_ns *= self._poll_rate.slowdown
         elapsed_ns = (self._now_ns() - self._options.phase_ns - offset_ns) % period_ns
         return (period_ns - elapsed_ns) / NS
 

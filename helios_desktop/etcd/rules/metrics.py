@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.model.report import Alarm, Measurement, MemberReport, Sourced
+from helios_desktop.core.cluster.rules.context import RuleContext
+from helios_desktop.core.model.member_report import Alarm, Measurement, MemberReport, Sourced
 from helios_protocol.timestamps import NS
 
 STANDS_NS: Final = 7 * NS // 2
@@ -16,7 +16,7 @@ NEARLY_FULL: Final = 0.8
 """A database is nearly full from this share of its quota. We chose it to warn before etcd's mixin does at 95 %."""
 
 
-def measured_members(facts: Facts) -> Iterable[tuple[str, MemberReport]]:
+def measured_members(facts: RuleContext) -> Iterable[tuple[str, MemberReport]]:
     """Return the members whose metrics are current, whether their status is or not."""
     return facts.evidence.measured.items()
 
@@ -35,12 +35,12 @@ def start_ns(measurements: Sequence[Measurement]) -> int:
     return measurements[0].since_ns or measurements[0].at_ns
 
 
-def covers(facts: Facts, measurements: Sequence[Measurement]) -> bool:
+def covers(facts: RuleContext, measurements: Sequence[Measurement]) -> bool:
     """Return whether these successive measurements cover at least two of the usual intervals."""
     return bool(measurements) and measurements[-1].at_ns - start_ns(measurements) >= facts.evidence.paced(STANDS_NS)
 
 
-def standstill(facts: Facts, report: MemberReport) -> list[Measurement]:
+def standstill(facts: RuleContext, report: MemberReport) -> list[Measurement]:
     """Return the last measurements in which a member responded, but neither synced its log nor sent Raft messages."""
     is_alone = len(facts.members) == 1  # then it never sends any, and syncs only for writes
 
@@ -54,7 +54,7 @@ def standstill(facts: Facts, report: MemberReport) -> list[Measurement]:
     return streak(report, is_still)
 
 
-def blocked_sending(facts: Facts, node: str, report: MemberReport) -> list[Measurement]:
+def blocked_sending(facts: RuleContext, node: str, report: MemberReport) -> list[Measurement]:
     """Return the last measurements in which a member sent nothing, if each peer misses more links than it does.
 
     Then its connections take no more data. While only its disk hangs, the heartbeats of its links still arrive.
@@ -65,7 +65,7 @@ def blocked_sending(facts: Facts, node: str, report: MemberReport) -> list[Measu
     return streak(report, lambda measurement: not measurement.sent_bytes and measurement.delay_ms < PROMPT_MS)
 
 
-def find_alarm(facts: Facts, kind: str) -> Sourced[Alarm] | None:
+def find_alarm(facts: RuleContext, kind: str) -> Sourced[Alarm] | None:
     """Return an alarm of this kind. A member that is cut off does not learn that one was raised or disarmed."""
     reports = (
         observer.report

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.report import Usage
+from helios_desktop.core.model.member_report import Usage
 
 _PARTS: Final = 3  # our choice: the fewest parts that distinguish a steady growth from a single step
 

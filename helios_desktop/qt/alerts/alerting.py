@@ -14,7 +14,7 @@ from helios_desktop.core.alerts.alerting import ClusterAlerting
 from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.alerts.notifier import Notifier, local_time
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
-from helios_desktop.core.monitor.recorded import notification_log_of
+from helios_desktop.core.monitor.journaling import notification_log_of
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_system.tasks import Tasks
 

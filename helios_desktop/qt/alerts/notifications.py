@@ -13,7 +13,7 @@ from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, length_text, time_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.live_settings import LiveSettings

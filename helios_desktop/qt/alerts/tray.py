@@ -9,10 +9,10 @@ from PySide6.QtGui import QIcon, QPainter, QPen, QPixmap, QPolygonF
 from PySide6.QtWidgets import QMenu, QSystemTrayIcon
 
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.notifications import Notice
-from helios_desktop.qt.clusters.open_clusters import WORST_FIRST, state_of
+from helios_desktop.qt.clusters.cluster_menu import WORST_FIRST, state_of
 from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, TILE
 
 SIZES_PX: Final = (16, 22, 32, 48, 64)

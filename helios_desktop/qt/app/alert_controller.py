@@ -12,10 +12,10 @@ from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
 from helios_desktop.qt.alerts.notifications import DesktopNotifications, Notice
 from helios_desktop.qt.alerts.tray import Tray
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_system.portable import IS_LINUX
+from helios_system.compat import IS_LINUX
 from helios_system.tasks import Tasks
 
 if TYPE_CHECKING:
@@ -34,7 +34,7 @@ class AlertController:
         settings: Supplies the current alert settings.
     """
 
-    def __init__(self, app: QApplication, program: Program, window: MainWindow, settings: LiveSettings) -> None:
+    def __init__(self, app: QApplication, program: ClusterManager, window: MainWindow, settings: LiveSettings) -> None:
         self._app = app
         self._window = window
         self._settings = settings

@@ -18,7 +18,7 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.alert_controller import AlertController
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.second_launch import open_forwarded_request
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.single_instance import OpenRequest, SingleInstance
@@ -64,7 +64,7 @@ class AppComponents:
             settings = LiveSettings(SettingsFile())
             journals = journal_folder()
 
-        self._program = Program(
+        self._program = ClusterManager(
             demo,
             time.time_ns,
             SavedClusters(),

@@ -42,13 +42,13 @@ async def _wait_until_loaded(window: MainWindow) -> None:
     deadline_s = time.monotonic() + _LOAD_TIMEOUT_S
     for part in (window.view, panels.timeline, panels.charts):
         # Refresh only once per part: with a live cluster, every refresh starts another read.
-        window.pacer.refresh()
+        window.throttle.refresh()
         while part.is_loading and time.monotonic() < deadline_s:  # noqa: ASYNC110 - there is no signal to wait for
             await asyncio.sleep(0.05)
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:
-    window.pacer.refresh()
+    window.throttle.refresh()
     picture = QBuffer()
     writer = QImageWriter(picture, os.fsencode(path.suffix.removeprefix(".").lower()))
     if not writer.write(window.grab().toImage()):

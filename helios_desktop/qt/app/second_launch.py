@@ -11,12 +11,12 @@ from helios_desktop.core.config.resolve import (
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.demo.demo_cluster import why_no_demo
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 
 
-async def open_forwarded_request(request: OpenRequest, program: Program, host: WindowHost) -> None:
+async def open_forwarded_request(request: OpenRequest, program: ClusterManager, host: WindowHost) -> None:
     """Bring the window to the front, and open what another start asked for."""
     window = host.window
     if request.activation_token:
@@ -41,7 +41,7 @@ async def open_forwarded_request(request: OpenRequest, program: Program, host: W
         window.show_error(str(error))
 
 
-async def _open_forwarded_cluster(source: SourceOptions, program: Program, host: WindowHost) -> None:
+async def _open_forwarded_cluster(source: SourceOptions, program: ClusterManager, host: WindowHost) -> None:
     """Show the cluster that a second launch names. An open cluster keeps its settings, also during an outage.
 
     Only explicit options change them, and only if the cluster has no working connection.

@@ -21,8 +21,8 @@ from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.demo.demo_cluster import why_no_demo
-from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
+from helios_desktop.qt.app.cluster_manager import ClusterManager
+from helios_desktop.qt.connect.config_builder import TargetError, make_config, unsaved_cluster
 from helios_system.tasks import report_error
 
 SUCCESS_AFTER_S: Final = 10.0
@@ -92,7 +92,7 @@ class SessionRestore:
         ask: Asks for a password that is not saved; None if there is nobody to ask.
     """
 
-    def __init__(self, program: Program, file: SessionFile) -> None:
+    def __init__(self, program: ClusterManager, file: SessionFile) -> None:
         self.shown: OpenCluster | None = None
         self.ask: Ask | None = None
         self._program = program

@@ -17,8 +17,8 @@ from PySide6.QtNetwork import QLocalServer, QLocalSocket
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_system.portable import IS_WINDOWS
-from helios_system.root import user_id
+from helios_system.compat import IS_WINDOWS
+from helios_system.root_safety import user_id
 
 RESPONSE_MS: Final = 2_000
 """If the first instance does not respond within this time, the second one starts normally."""

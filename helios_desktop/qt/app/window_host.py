@@ -14,12 +14,12 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Diagnosis, Observation
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.demo.demo_cluster import why_no_demo
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import SessionRestore
 from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.shown import live_of
+from helios_desktop.qt.pages import live_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.main_window import MainWindow
@@ -41,7 +41,7 @@ class WindowHost:
     def __init__(
         self,
         app: QApplication,
-        program: Program,
+        program: ClusterManager,
         session: SessionRestore,
         layout: QSettings,
         settings: LiveSettings,
@@ -49,7 +49,7 @@ class WindowHost:
     ) -> None:
         self._program = program
         self._session = session
-        self._opener = Opener(program.scratch)
+        self._opener = RecordingLoader(program.scratch)
 
         self.settings = settings
         self.saved_clusters = program.saved_clusters
@@ -182,4 +182,4 @@ class WindowHost:
     def _on_fleet_changed(self) -> None:
         self._navigator.follow_clusters(self.opened)
         self._follow_navigator()
-        self.window.pacer.request_refresh()
+        self.window.throttle.request_refresh()

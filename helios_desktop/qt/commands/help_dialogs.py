@@ -11,7 +11,7 @@ from PySide6.QtGui import QImage, QTextDocument
 from PySide6.QtWidgets import QDialog, QHBoxLayout, QListWidget, QListWidgetItem, QMessageBox, QTextBrowser, QWidget
 
 from helios_desktop.core.system.version import program_version
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.dialogs import bring_up, resize_to_screen

@@ -19,15 +19,15 @@ from PySide6.QtWidgets import (
 )
 from shiboken6 import isValid
 
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, QuerySource, Source, Titles, normalize
+from helios_desktop.qt.style.dimensions import MARGIN, scaled
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol, line_icon
-from helios_desktop.qt.style.measures import MARGIN, scaled
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.dialogs import MEDIUM, Index
 from helios_desktop.qt.widgets.labels import make_label, show_text
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.widgets.painting import (
     SEMIBOLD,
     draw_background,

@@ -15,12 +15,12 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, clock_style, date_time_text, zone_of
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, parse_instant, resolve
+from helios_desktop.core.recordings.time_parser import BeforeEnd, TimeParseError, parse_instant, resolve
 from helios_desktop.qt.commands.actions import plain_title
 from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands, shown_keys
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
@@ -270,7 +270,7 @@ def time_entries(
     text = query.strip()
     try:
         instant = parse_instant(text)
-    except InstantError:
+    except TimeParseError:
         return
     if isinstance(instant, BeforeEnd):
         return  # "5" or "5m" is more likely a search for a node or a time range
@@ -280,7 +280,7 @@ def time_entries(
     entry = partial(PaletteEntry, "time", f"Go to {text}", "Times", symbol="search")
     try:
         at_ns = resolve(instant, max(first_ns, last_ns - _DAY_NS + 1), last_ns, zone_of(style))
-    except InstantError as error:
+    except TimeParseError as error:
         yield entry(lambda: None, disabled_reason=str(error))
         return
 

@@ -21,17 +21,17 @@ _GROWTH: Final = 1.25
 
 @contextmanager
 def gc_in_this_thread() -> Iterator[None]:
-    """Within the `with` block, replace automatic garbage collection with a `Collector` in the current thread.
+    """Within the `with` block, replace automatic garbage collection with a `GcScheduler` in the current thread.
 
     Otherwise any thread that allocates memory can trigger a collection. Destroying a Qt object outside its own thread
     crashes the process, because its timers stay registered there (Qt, "Threads and QObjects").
     Qt's event loop must run in the current thread.
     """
     # WORKAROUND(PySide6 6.12): it destroys a Qt object in whichever thread collects it.
-    # Remove this, and `Collector`, when PySide6 leaves that to the object's own thread.
+    # Remove this, and `GcScheduler`, when PySide6 leaves that to the object's own thread.
     was_enabled = gc.isenabled()
     gc.disable()
-    collector = Collector()
+    collector = GcScheduler()
     try:
         yield
     finally:
@@ -40,7 +40,7 @@ def gc_in_this_thread() -> Iterator[None]:
             gc.enable()
 
 
-class Collector:
+class GcScheduler:
     """Runs Python's garbage collection from a Qt timer in the current thread, from construction until `stop`.
 
     Call `gc.disable()` first, so that no other thread collects Qt objects.

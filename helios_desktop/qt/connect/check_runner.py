@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QBoxLayout, QFrame, QSizePolicy, QWidget
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import Outcome
@@ -21,8 +21,7 @@ from helios_desktop.qt.connect.check_summary import CheckSummary, SummaryRow, de
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.style.style_sheet import GAP, SMALL, SPACE, TITLE
 from helios_desktop.qt.style.theme import Theme, theme_of, ui_font
-from helios_desktop.qt.widgets.announcements import announce
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.accessibility import announce
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import (
@@ -34,6 +33,7 @@ from helios_desktop.qt.widgets.labels import (
     show_text,
     show_tip,
 )
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_system.tasks import Tasks
 
 RunCheck = Callable[[ClusterCheck], Awaitable[None]]

@@ -7,9 +7,9 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import as_sentence, members_text
+from helios_desktop.core.model.text_utils import as_sentence, members_text
 from helios_desktop.core.monitor.cluster_check import POLLED_INSTEAD, ClusterCheck, responding_members
 from helios_desktop.core.monitor.connection_check import check_plan
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
@@ -17,7 +17,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.tls import client_certificate
 from helios_desktop.core.sources.registry import accepts_tokens
 from helios_desktop.qt.connect.certificate_files import day_text
-from helios_protocol.names import name_order
+from helios_protocol.sorting import name_order
 from helios_protocol.timestamps import NS, EpochNs
 
 _PHRASES: Final = {

@@ -18,14 +18,14 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.scope import destinations_of
+from helios_desktop.qt.app_interface import AppInterface
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.approval import YES, send_secret_box
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
-from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
+from helios_desktop.qt.connect.config_builder import TargetError, cluster_in_use, make_config, unsaved_cluster
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog, ConnectResult
 from helios_desktop.qt.connect.question_dialog import Questions
-from helios_desktop.qt.connect.stored_login import StoredLogin
-from helios_desktop.qt.connect.targets import TargetError, cluster_in_use, make_config, unsaved_cluster
-from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.widgets.dialogs import show_dialog
 from helios_system.tasks import Tasks
@@ -342,7 +342,7 @@ class ConnectController:
         begins_history = begins_history and bool(answer.config.saved_id)
         await self._host.connect(dataclasses.replace(answer.config, begins_history=begins_history))
 
-    async def _store_secrets(self, answer: Answer) -> None:
+    async def _store_secrets(self, answer: ConnectResult) -> None:
         if answer.saved_cluster.id:
             credentials = answer.config.credentials if answer.saved_id else Credentials()
             await self._store.save(answer.saved_cluster, credentials)
@@ -369,13 +369,13 @@ class ConnectController:
 
     def _stored_login(
         self, saved_cluster: SavedCluster, cluster: OpenCluster | None, in_keyring: Credentials
-    ) -> StoredLogin:
+    ) -> StoredCredentials:
         if cluster is None or not cluster.shown_config.credentials.has_secret:
-            return StoredLogin(in_keyring)
+            return StoredCredentials(in_keyring)
 
         config = cluster.shown_config
         is_remembered = in_keyring.has_secret or not saved_cluster.id
-        return StoredLogin(config.scoped_credentials(), is_remembered)
+        return StoredCredentials(config.scoped_credentials(), is_remembered)
 
     # The Connect dialog
 
@@ -384,9 +384,9 @@ class ConnectController:
         known: SavedCluster | None,
         reason: str = "",
         *,
-        stored_login: StoredLogin | None = None,
+        stored_login: StoredCredentials | None = None,
         connects: bool = True,
-    ) -> Answer | None:
+    ) -> ConnectResult | None:
         """Show the Connect dialog, and return the user's answer; None if it was cancelled."""
         if known is not None:
             self._store.pin_legacy_scope(self._saved_cluster_by_id(known.id) or known)

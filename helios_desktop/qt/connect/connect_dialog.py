@@ -9,23 +9,23 @@ from msgspec import structs
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.config.choices import GATEWAY
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.connection_types import GATEWAY
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.connect.approval import NO, YES, one_off_options, save_options_box, send_secret_box
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
+from helios_desktop.qt.connect.config_builder import TargetError, make_config, valid_addresses
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
-from helios_desktop.qt.connect.stored_login import StoredLogin
-from helios_desktop.qt.connect.targets import TargetError, make_config, valid_addresses
+from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_desktop.qt.style.style_sheet import PAD
-from helios_desktop.qt.widgets.boxes import hbox, scroll_area
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
 from helios_desktop.qt.widgets.labels import make_note, show_tip
+from helios_desktop.qt.widgets.layouts import hbox, scroll_area
 from helios_protocol.topics import ALL_TOPICS
 from helios_system.tasks import Tasks
 
@@ -33,7 +33,7 @@ _HEIGHT: Final = 580
 
 
 @dataclass(frozen=True)
-class Answer:
+class ConnectResult:
     """The result of an accepted `ConnectDialog`.
 
     Attributes:
@@ -72,7 +72,7 @@ class ConnectDialog(ModalDialog):
         *,
         known: SavedCluster | None = None,
         reason: str = "",
-        stored_login: StoredLogin | None = None,
+        stored_login: StoredCredentials | None = None,
         connects: bool = True,
         run_check: RunCheck = ClusterCheck.run,
     ) -> None:
@@ -84,7 +84,7 @@ class ConnectDialog(ModalDialog):
         self._connects = connects
         self._is_connecting = False
         """Whether the dialog closes as soon as the running test allows it."""
-        self.answer: Answer | None = None
+        self.answer: ConnectResult | None = None
 
         self.reason = make_note(reason, kind="problem")
         self.form = ConnectForm(known, stored_login)
@@ -223,7 +223,7 @@ class ConnectDialog(ModalDialog):
                 return
 
         keeps_secrets = self.form.keep.isChecked() and bool(saved_cluster.name)
-        self.answer = Answer(config, saved_cluster, saved_cluster.id if keeps_secrets else "")
+        self.answer = ConnectResult(config, saved_cluster, saved_cluster.id if keeps_secrets else "")
         super().accept()
 
     def _start_test(self, retry: Callable[[], None]) -> None:

@@ -13,23 +13,23 @@ from PySide6.QtCore import QRegularExpression, Signal
 from PySide6.QtGui import QRegularExpressionValidator
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QWidget
 
-from helios_desktop.core.config.choices import CHOICES, FILES, GATEWAY, ConnectChoice, choice_of, guess_choice
 from helios_desktop.core.config.cluster_config import with_tls
+from helios_desktop.core.config.connection_types import CHOICES, FILES, GATEWAY, ConnectionType, choice_of, guess_choice
 from helios_desktop.core.config.saved_clusters import SavedCluster, absolute_path
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, Tls
 from helios_desktop.qt.connect.certificate_files import FileNote, describe_certificate, describe_key
+from helios_desktop.qt.connect.config_builder import plain_text_warning, unencrypted_hosts
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
-from helios_desktop.qt.connect.stored_login import StoredLogin
-from helios_desktop.qt.connect.targets import plain_text_warning, unencrypted_hosts
-from helios_desktop.qt.widgets.announcements import announce
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.connect.stored_credentials import StoredCredentials
+from helios_desktop.qt.widgets.accessibility import announce
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton, make_button
 from helios_desktop.qt.widgets.dialogs import file_to_open
-from helios_desktop.qt.widgets.fields import ColourButton, Segments
+from helios_desktop.qt.widgets.fields import ColourButton, SegmentedControl
 from helios_desktop.qt.widgets.labels import show_tip
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 
 _PORT: Final = QRegularExpression("[0-9]{0,5}")
 _LABEL_ROWS: Final = ("environment", "label")
@@ -53,7 +53,7 @@ class ConnectForm(QWidget):
     revealed = Signal(QWidget)
     """This row should be scrolled into view."""
 
-    def __init__(self, known: SavedCluster | None, stored_login: StoredLogin | None = None) -> None:
+    def __init__(self, known: SavedCluster | None, stored_login: StoredCredentials | None = None) -> None:
         super().__init__()
         self._is_editing = stored_login is not None
         self._has_stored_secret = stored_login is not None and stored_login.credentials.has_secret
@@ -81,7 +81,7 @@ class ConnectForm(QWidget):
         self.name = QLineEdit()
         self.keep = QCheckBox("Remember password")
         self.keep.setChecked(stored_login is None or stored_login.is_remembered)
-        self.environment = Segments({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
+        self.environment = SegmentedControl({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
         self.label = QLineEdit()
         self.colour = ColourButton()
 
@@ -94,7 +94,7 @@ class ConnectForm(QWidget):
         self._connect()
         self._update()
 
-    def choose(self, choice: ConnectChoice) -> None:
+    def choose(self, choice: ConnectionType) -> None:
         """Select the kind of connection and update the fields, as if the user had clicked `choice` in `choices`."""
         self._user_choice = choice
         self._last_guess = guess_choice(self.address.text(), choice)
@@ -166,7 +166,7 @@ class ConnectForm(QWidget):
 
     # The rows that apply, and their values
 
-    def _set_choice(self, choice: ConnectChoice) -> None:
+    def _set_choice(self, choice: ConnectionType) -> None:
         """Set the choice, and open its further rows if one is filled in, so that nothing hidden is used."""
         self.choice = choice
         is_used = any(self._text(name) for name in choice.more_rows)

@@ -7,11 +7,11 @@ from PySide6.QtCore import Qt, Signal
 from PySide6.QtGui import QKeyEvent, QShowEvent
 from PySide6.QtWidgets import QButtonGroup, QFrame, QHBoxLayout, QPlainTextEdit, QRadioButton, QWidget
 
-from helios_desktop.core.config.choices import ConnectChoice
+from helios_desktop.core.config.connection_types import ConnectionType
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SMALL, SPACE
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 
 LABEL_PX: Final = 120
 FIELD_PX: Final = 320
@@ -26,9 +26,9 @@ class ChoiceBar(QFrame):
     """Radio buttons side by side, each with a title and a line below it."""
 
     chosen = Signal(object)
-    """The user chose this `ConnectChoice`."""
+    """The user chose this `ConnectionType`."""
 
-    def __init__(self, choices: Sequence[ConnectChoice]) -> None:
+    def __init__(self, choices: Sequence[ConnectionType]) -> None:
         super().__init__()
         self.setProperty("kind", "segments")
         self.setAccessibleName("What to connect to")

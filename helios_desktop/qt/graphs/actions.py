@@ -95,7 +95,7 @@ class GraphActions:
 
         key = graph.definition.key
         keys = self._panel.shown.keys
-        if self._panel.view.viewpoint.enlarged == key:
+        if self._panel.view.nav_state.enlarged == key:
             menu.addAction("Show all graphs", partial(self._panel.enlarge, None))
         else:
             menu.addAction("Enlarge (Esc to go back)", partial(self._panel.enlarge, key))
@@ -228,7 +228,7 @@ class GraphActions:
         copy_to_clipboard(self._picture(graph))
 
     def _picture(self, graph: GraphRow) -> QImage:
-        from helios_desktop.qt.graphs.picture import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import
+        from helios_desktop.qt.graphs.image_export import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import
 
         panel = self._panel
         view = panel.view

@@ -22,9 +22,7 @@ from helios_desktop.core.model.times import RangeNs, RangeS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, rise_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.graphs.lanes import SUMMARY_LANES, Lanes, blind_since_ns
-from helios_desktop.qt.graphs.legend_table import table_px
-from helios_desktop.qt.graphs.placed_graph import (
+from helios_desktop.qt.graphs.graph_layout import (
     AXIS_PX,
     FIRST_GRAPH_PX,
     GAP_PX,
@@ -32,23 +30,25 @@ from helios_desktop.qt.graphs.placed_graph import (
     NAME_GAP_PX,
     OTHER_GRAPH_PX,
     TITLE_PX,
+    GraphLayout,
     GraphStyle,
     Marker,
-    PlacedGraph,
     ticks_px,
 )
+from helios_desktop.qt.graphs.lanes import SUMMARY_LANES, Lanes, blind_since_ns
+from helios_desktop.qt.graphs.legend_table import table_px
 from helios_desktop.qt.graphs.plot_labels import PlotLabels
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.graphs.selection import GraphSelection, RpcDelegate
-from helios_desktop.qt.graphs.shown_graphs import ShownGraphs
-from helios_desktop.qt.graphs.time_flags import TimeFlag, time_flags
+from helios_desktop.qt.graphs.time_labels import TimeLabel, time_flags
 from helios_desktop.qt.graphs.time_range import VisibleRange
-from helios_desktop.qt.style.measures import Measures, measures_for, scaled
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.viewpoint import Viewpoint, bounded
+from helios_desktop.qt.graphs.visible_graphs import VisibleGraphs
+from helios_desktop.qt.navigation_state import NavigationState, bounded
+from helios_desktop.qt.style.dimensions import Dimensions, dimensions_for, scaled
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.painting import draw_text, measure_text
 from helios_desktop.qt.wording.placeholders import graph_placeholder
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import Tasks
 
@@ -64,9 +64,9 @@ _NODE_LANES: Final = "node_lanes"
 _MAX_NODE_LANES: Final = 14
 _REDRAW_NS: Final = 900_000_000
 """Values come once per second, so drawing more often would only cost time."""
-_CALM_REDRAW_NS: Final = 4_900_000_000
+_STABLE_REDRAW_NS: Final = 4_900_000_000
 """This is the time between two statuses of a node."""
-_CALM_STEPS: Final = 60
+_STABLE_STEPS: Final = 60
 """While the cluster is calm, the graphs are still drawn at least this many times per visible range."""
 _MAX_PLOT_AGE_NS: Final = 30 * NS
 """A long range is plotted at least this often, even if it has not moved by a whole pixel."""
@@ -96,7 +96,7 @@ class GraphCanvas(QWidget):
         self.range = VisibleRange(view, settings, self._first_s)
         self.range.setParent(self)  # so that its connections to functions end with the canvas
         self.selection = GraphSelection(standard_graphs(), settings)
-        self.shown = ShownGraphs(view, self.selection, self)
+        self.shown = VisibleGraphs(view, self.selection, self)
         self.labels = PlotLabels(view, self.selection, self)
         self.lanes = Lanes()
         self.stack: GraphStack | None = None
@@ -115,15 +115,15 @@ class GraphCanvas(QWidget):
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
         self._style = GraphStyle(
             theme=view.theme,
-            measures=self._measures,
+            dimensions=self._dimensions,
             times=view.times,
             names=view.names,
             colours={},
             bands=(),
             markers=(),
         )
-        self.drawn: Sequence[PlacedGraph] = ()
-        self.flags: Sequence[TimeFlag] = ()
+        self.drawn: Sequence[GraphLayout] = ()
+        self.flags: Sequence[TimeLabel] = ()
         self._drawn_ns = 0
         self._plotted_ns = 0
         self._is_stale = False
@@ -153,7 +153,7 @@ class GraphCanvas(QWidget):
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
-        view.navigator.viewpoint_changed.connect(self._follow)
+        view.navigator.navigation_changed.connect(self._follow)
         view.time_changed.connect(self._show_card_state)
         view.incident_changed.connect(self.redraw)
 
@@ -183,14 +183,14 @@ class GraphCanvas(QWidget):
     # Layout
 
     @property
-    def _measures(self) -> Measures:
-        return measures_for(self.window().width())
+    def _dimensions(self) -> Dimensions:
+        return dimensions_for(self.window().width())
 
     @property
     def lanes_px(self) -> int:
         """The height of the lanes, including the gap below them."""
         count = len(self.node_lanes) or SUMMARY_LANES
-        return count * self._measures.lane + self.lanes_gap_px
+        return count * self._dimensions.lane + self.lanes_gap_px
 
     def set_heights(self, graphs: int, graph_px: int) -> None:
         """Fix the height of the canvas so that the lanes and the plots fit, and redraw.
@@ -226,13 +226,15 @@ class GraphCanvas(QWidget):
     def _gutter_px(self) -> int:
         """Return the room at the left, for the value axes, the time zone and the names of the lanes."""
         view = self.view
-        measures = self._measures
-        name_widths = (measure_text(view.names.of(lane.name), measures.body) + NAME_GAP_PX for lane in self.lanes.shown)
-        title_px = measure_text(axis_title(self.scale, view.times, view.present_ns), measures.axis) + NAME_GAP_PX
+        dimensions = self._dimensions
+        name_widths = (
+            measure_text(view.names.of(lane.name), dimensions.body) + NAME_GAP_PX for lane in self.lanes.shown
+        )
+        title_px = measure_text(axis_title(self.scale, view.times, view.present_ns), dimensions.axis) + NAME_GAP_PX
         words_px = round(max([title_px, *name_widths]))
 
-        axis_widths = (ticks_px(graph, measures) for graph in self.graphs)
-        return max([min(words_px, measures.gutter), *axis_widths])
+        axis_widths = (ticks_px(graph, dimensions) for graph in self.graphs)
+        return max([min(words_px, dimensions.gutter), *axis_widths])
 
     @property
     def _plot_px(self) -> int:
@@ -241,9 +243,9 @@ class GraphCanvas(QWidget):
 
     def _legends_px(self) -> int:
         """Return the width of the legends. It grows for long names, up to a limit."""
-        measures = self._measures
+        dimensions = self._dimensions
         names = self.view.names
-        font_px = measures.axis + 1
+        font_px = dimensions.axis + 1
         latency = self.selection.graphs[LATENCY]
         lines = latency.definition.lines(series_keys(latency.data.periods), latency.data.state)
         statistics = [line.name for line in lines if not line.is_member]
@@ -264,8 +266,8 @@ class GraphCanvas(QWidget):
         uncut_px = max(measure_text(text, font_px) for text in uncut_texts)
         saving_px = max(0, round(widest_px - uncut_px))
 
-        min_px = max(measures.names, needed_px - saving_px)
-        max_px = min(round(1.4 * measures.names), self.width() - self.gutter - _GOOD_PLOT_PX)
+        min_px = max(dimensions.names, needed_px - saving_px)
+        max_px = min(round(1.4 * dimensions.names), self.width() - self.gutter - _GOOD_PLOT_PX)
         return max(min_px, min(needed_px, max_px))
 
     # Data
@@ -292,15 +294,15 @@ class GraphCanvas(QWidget):
         """Draw what changed, at most once per second, and more rarely for a calm cluster or a long range."""
         view = self.view
         # Behind the enlarged timeline nothing is painted, but the top bar and saved files still use range and data.
-        is_needed = self.isVisible() or view.viewpoint.is_timeline_enlarged
+        is_needed = self.isVisible() or view.nav_state.is_timeline_enlarged
         if not is_needed or view.source is None:
             return
 
         period_ns = _REDRAW_NS
         # The nodes show their lag too, and the two values must agree.
         if _lags(view.latest) == _lags(self.data.state):
-            steps = _CALM_STEPS if view.is_calm else max(1, round(self.scale.width_px))
-            period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // steps))
+            steps = _STABLE_STEPS if view.is_stable else max(1, round(self.scale.width_px))
+            period_ns = max(period_ns, min(_STABLE_REDRAW_NS, self.scale.span_ns // steps))
 
         if self._is_stale or (view.is_present and abs(view.end_ns - self._drawn_ns) >= period_ns):
             if self._is_plot_current():
@@ -343,8 +345,8 @@ class GraphCanvas(QWidget):
         """The time that the user has selected; None if no time is selected."""
         return self.view.navigator.selected_ns
 
-    def _follow(self, before: Viewpoint) -> None:
-        now = self.view.viewpoint
+    def _follow(self, before: NavigationState) -> None:
+        now = self.view.nav_state
         if now.zoom_s != before.zoom_s:
             self.pointed_ns = None
         if _drawn_part(now) != _drawn_part(before):
@@ -375,7 +377,7 @@ class GraphCanvas(QWidget):
 
         end_ns = self._held_ns or self.view.end_ns
         if not is_still:
-            self.range.fit_to_data(self.view.viewpoint.paused_ns or end_ns)
+            self.range.fit_to_data(self.view.nav_state.paused_ns or end_ns)
         return self.range.visible(end_ns, width)
 
     def _holds_still(self) -> bool:
@@ -385,7 +387,7 @@ class GraphCanvas(QWidget):
         previous_layout = self._last_layout
         self._last_layout = (
             self.width(),
-            self._measures,
+            self._dimensions,
             self.range.length_s,
             keys,
             view.times,
@@ -437,7 +439,7 @@ class GraphCanvas(QWidget):
         """Return whether the cluster is unchanged, and the plots would move by less than a pixel."""
         view = self.view
         is_following = self.scale.until_ns >= self._drawn_ns
-        is_unchanged = view.is_calm and view.latest.role_spans == self.data.state.role_spans
+        is_unchanged = view.is_stable and view.latest.role_spans == self.data.state.role_spans
         max_age_ns = min(self.scale.span_ns // max(1, self.scale.width_px), _MAX_PLOT_AGE_NS)
         return not self._is_stale and is_following and is_unchanged and 0 <= view.end_ns - self._plotted_ns < max_age_ns
 
@@ -504,7 +506,7 @@ class GraphCanvas(QWidget):
         """Compute the graphs from `data`. If several are empty for the same reason, only the first gives the reason."""
         placeholders: set[str] = set()
         for graph in self.graphs:
-            graph.isolated = self.view.viewpoint.isolated.get(graph.definition.key)
+            graph.isolated = self.view.nav_state.isolated.get(graph.definition.key)
             graph.update(self.data)
             if graph.placeholder and self._loader.is_loading:
                 graph.placeholder = "Loading…"
@@ -551,7 +553,7 @@ class GraphCanvas(QWidget):
 
         return GraphStyle(
             theme=view.theme,
-            measures=self._measures._replace(names=self._names_px),
+            dimensions=self._dimensions._replace(names=self._names_px),
             times=view.times,
             names=view.names,
             colours=view.colours_with(node for period in periods for node in period.state.role_spans),
@@ -574,9 +576,9 @@ class GraphCanvas(QWidget):
 
         size = QSize(self.gutter + self._plot_px, self.height())
         areas = self.stack.arrange(size, self.gutter, self.lanes_px, len(graphs), others_px)
-        self.drawn = [PlacedGraph(graph, area, self._style) for graph, area in zip(graphs, areas, strict=True)]
+        self.drawn = [GraphLayout(graph, area, self._style) for graph, area in zip(graphs, areas, strict=True)]
 
-        self.stack.box.setYRange(0, self.axis_area.top() / self._measures.lane)
+        self.stack.box.setYRange(0, self.axis_area.top() / self._dimensions.lane)
         self.stack.draw(self.drawn, self.scale, self._style, self._drawn_ns)
         self._show_times()
         self.labels.place(self.drawn)
@@ -621,7 +623,7 @@ class GraphCanvas(QWidget):
 
     def _paint(self, painter: QPainter) -> None:
         theme = self.view.theme
-        font_px = self._measures.axis
+        font_px = self._dimensions.axis
         painter.fillRect(self.rect(), theme.background)
         if self.view.source is None:
             return
@@ -646,7 +648,7 @@ class GraphCanvas(QWidget):
 
     def has_node_lanes(self) -> bool:
         """Return whether each node has a lane: as the user has chosen, or else if `lanes_room_px` is enough."""
-        max_lanes = min((self.lanes_room_px - self.lanes_gap_px) // self._measures.lane, _MAX_NODE_LANES)
+        max_lanes = min((self.lanes_room_px - self.lanes_gap_px) // self._dimensions.lane, _MAX_NODE_LANES)
         has_room = len(self._nodes) <= max(max_lanes, SUMMARY_LANES)
         return bool(self._settings.value(_NODE_LANES, has_room, bool))
 
@@ -670,7 +672,7 @@ class GraphCanvas(QWidget):
             self.view,
             self.scale,
             self.axis_area,
-            px=self._measures.axis,
+            px=self._dimensions.axis,
             pointed_ns=self.visible_time(self.pointed_ns),
             is_following=self.range.selected is None and self.view.is_present,
         )
@@ -687,8 +689,8 @@ class GraphCanvas(QWidget):
         self.redraw()
 
 
-def _drawn_part(viewpoint: Viewpoint) -> tuple[object, ...]:
-    return viewpoint.shown, viewpoint.zoom_s, viewpoint.node, viewpoint.enlarged, viewpoint.isolated
+def _drawn_part(nav_state: NavigationState) -> tuple[object, ...]:
+    return nav_state.shown, nav_state.zoom_s, nav_state.node, nav_state.enlarged, nav_state.isolated
 
 
 def _visible_bars(bars: Sequence[FaultBar], scale: TimeScale) -> list[FaultBar]:

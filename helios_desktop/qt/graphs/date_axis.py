@@ -10,7 +10,7 @@ from PySide6.QtGui import QFontMetrics, QPainter
 from helios_desktop.core.graphs.time_axis import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.compat.pyqtgraph import invalidate_axis
-from helios_desktop.qt.graphs.placed_graph import GraphStyle
+from helios_desktop.qt.graphs.graph_layout import GraphStyle
 from helios_desktop.qt.style.theme import ui_font
 from helios_protocol.timestamps import NS, EpochNs
 
@@ -49,7 +49,7 @@ class DateAxis(pg.AxisItem):
         self._times = style.times
         self._now_s = now_ns / NS
 
-        font = ui_font(style.measures.axis)
+        font = ui_font(style.dimensions.axis)
         metrics = QFontMetrics(font)
         digit_px = metrics.horizontalAdvance("0")
         self._room_px = min(_ROOM_DIGITS * digit_px, max(area.width() / _WANTED_TICKS, _MIN_DIGITS * digit_px))

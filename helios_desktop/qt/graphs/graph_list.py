@@ -21,7 +21,7 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.cluster.history.metric_history import history_limit
 from helios_desktop.core.cluster.history.series import SeriesKey
-from helios_desktop.core.cluster.ingest.present_values import present_metrics
+from helios_desktop.core.cluster.ingest.staleness import present_metrics
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.node_values import TURNED_OFF
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, METRIC
@@ -30,12 +30,12 @@ from helios_desktop.core.graphs.periods import series_keys
 from helios_desktop.core.graphs.samples import median
 from helios_desktop.core.model.formatting import clock_style, count_text, row_time_text
 from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.style.dimensions import MARGIN, dimensions_for
 from helios_desktop.qt.style.icons import line_icon
-from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.theme import theme_of
-from helios_desktop.qt.widgets.boxes import vbox
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip, show_font
+from helios_desktop.qt.widgets.layouts import vbox
 from helios_desktop.qt.widgets.painting import SEMIBOLD, draw_graph
 from helios_protocol.messages import MAX_METRICS
 from helios_protocol.topics import Topic
@@ -338,7 +338,7 @@ class GraphList(QTreeWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Keep the current row in view."""
         super().resizeEvent(event)
-        show_font(self, measures_for(self.window().width()).body)
+        show_font(self, dimensions_for(self.window().width()).body)
         self.scrollTo(self.currentIndex())
         self._refresh()
 

@@ -9,7 +9,7 @@ from PySide6.QtGui import QColor, QFont, QIcon, QKeyEvent, QPainter, QPen, QPixm
 from PySide6.QtWidgets import QHeaderView, QTableWidget, QTableWidgetItem, QWidget
 
 from helios_desktop.core.graphs.graph import GraphRow, LegendRow
-from helios_desktop.qt.graphs.placed_graph import PlacedGraph
+from helios_desktop.qt.graphs.graph_layout import GraphLayout
 from helios_desktop.qt.style.style_sheet import header_sheet
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.labels import plain_tip
@@ -80,7 +80,7 @@ class LegendTable(QTableWidget):
         self.horizontalHeader().setSectionsClickable(False)
         self.cellClicked.connect(self._activate)
 
-    def show_rows(self, placed: PlacedGraph, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
+    def show_rows(self, placed: GraphLayout, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
         """Fill, place and show the table.
 
         Args:
@@ -95,7 +95,7 @@ class LegendTable(QTableWidget):
         self._rows = rows
         self.setAccessibleName(f"Values of {placed.graph.definition.title}")
 
-        px = placed.style.measures.axis + 1
+        px = placed.style.dimensions.axis + 1
         row_px = ui_font(px).pixelSize() + 5
         title_lines = when.splitlines()
         max_rows = place.height() // row_px - len(title_lines)
@@ -139,7 +139,7 @@ class LegendTable(QTableWidget):
             self.updateGeometries()  # the scroll bar does not know the new rows yet
             self.scrollTo(self.model().index(main_row, _NAME))
 
-    def _show_row(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
+    def _show_row(self, placed: GraphLayout, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
         graph = placed.graph
         theme = placed.style.theme
         is_hidden = graph.isolated is not None and not row.line.is_named(graph.isolated)
@@ -163,7 +163,7 @@ class LegendTable(QTableWidget):
             font.setUnderline(is_link and column == _VALUE and graph.data.pointed_ns is not None)
             item.setFont(font)
 
-    def _show_name(self, placed: PlacedGraph, number: int, row: LegendRow, px: int, *, is_hidden: bool) -> None:
+    def _show_name(self, placed: GraphLayout, number: int, row: LegendRow, px: int, *, is_hidden: bool) -> None:
         style = placed.style
         line = row.line
         statistic = line.name.removeprefix(line.member)
@@ -220,7 +220,7 @@ def _is_link(row: LegendRow, column: int) -> bool:
     return column == _PEAK and row.peak is not None
 
 
-def _texts(placed: PlacedGraph, row: LegendRow) -> list[str]:
+def _texts(placed: GraphLayout, row: LegendRow) -> list[str]:
     definition = placed.graph.definition
     if row.is_leader:
         value = "leader"

@@ -7,12 +7,12 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.graphs.definitions import LATENCY
 from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.qt.graphs.graph_layout import GAP_PX, NAME_GAP_PX, TITLE_PX, GraphLayout
 from helios_desktop.qt.graphs.legend_table import LegendTable
-from helios_desktop.qt.graphs.placed_graph import GAP_PX, NAME_GAP_PX, TITLE_PX, PlacedGraph
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.graphs.title import GraphMenu, GraphTitle
-from helios_desktop.qt.style.measures import scaled
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.style.dimensions import scaled
+from helios_desktop.qt.view_context import ViewContext
 
 
 class PlotLabels(QObject):
@@ -62,7 +62,7 @@ class PlotLabels(QObject):
             self._titles[graph.definition.key] = self._create_title(graph.definition.key)
         return self._titles[graph.definition.key]
 
-    def place(self, drawn: Sequence[PlacedGraph]) -> None:
+    def place(self, drawn: Sequence[GraphLayout]) -> None:
         """Put a title above each graph in `drawn`, create missing legends, and hide unused titles and legends."""
         selection = self._selection
         self.rpc_menu.show_choices(list(selection.latencies), selection.rpc)
@@ -84,7 +84,7 @@ class PlotLabels(QObject):
         for table in self.tables[len(drawn) :]:
             table.hide()
 
-    def show_values(self, drawn: Sequence[PlacedGraph], when: str, leader: str | None) -> None:
+    def show_values(self, drawn: Sequence[GraphLayout], when: str, leader: str | None) -> None:
         """Fill the titles and legends with the values that the graphs already hold. Call `place` first.
 
         The caller chooses the time of these values beforehand, as `GraphCanvas.show_values_at` does. A graph has no

@@ -10,8 +10,8 @@ from helios_desktop.core.graphs.query import combined, period_in_memory, read_pe
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.journal_file import read_journal
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.journal_queries import read_journal
+from helios_desktop.qt.view_context import ViewContext
 from helios_protocol.timestamps import NS
 from helios_system.tasks import LatestTask, Tasks
 

@@ -9,10 +9,10 @@ from PySide6.QtWidgets import QGraphicsScene, QWidget
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.qt.compat.pyqtgraph import GraphicsLayoutWidget, item_layout
 from helios_desktop.qt.graphs.date_axis import DateAxis
-from helios_desktop.qt.graphs.placed_graph import AXIS_PX, TITLE_PX, GraphStyle, PlacedGraph
+from helios_desktop.qt.graphs.graph_layout import AXIS_PX, TITLE_PX, GraphLayout, GraphStyle
+from helios_desktop.qt.graphs.mouse_overlay import MouseOverlay
 from helios_desktop.qt.graphs.plot import Plot
-from helios_desktop.qt.graphs.time_box import TimeBox
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.dimensions import scaled
 from helios_protocol.timestamps import NS, EpochNs
 
 
@@ -22,7 +22,7 @@ class GraphStack(GraphicsLayoutWidget):
     The view does not repaint itself. Its parent must cause the repaints, and paints the lanes and the gutter.
 
     Attributes:
-        box: The `TimeBox` that covers the lanes and the plots, and handles the mouse.
+        box: The `MouseOverlay` that covers the lanes and the plots, and handles the mouse.
         axis: The time axis.
         plots: The plots from top to bottom. Unused plots are hidden.
     """
@@ -36,7 +36,7 @@ class GraphStack(GraphicsLayoutWidget):
 
         self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
 
-        self.box: Any = TimeBox()
+        self.box: Any = MouseOverlay()
         self.scene().addItem(self.box)
         self.axis = DateAxis(self.box)
         self.plots = list[Plot]()
@@ -71,7 +71,7 @@ class GraphStack(GraphicsLayoutWidget):
             item_layout(item).activate()
         return [plot.area for plot in self.plots[:count]]
 
-    def draw(self, graphs: Sequence[PlacedGraph], scale: TimeScale, style: GraphStyle, now_ns: EpochNs) -> None:
+    def draw(self, graphs: Sequence[GraphLayout], scale: TimeScale, style: GraphStyle, now_ns: EpochNs) -> None:
         """Draw the plots and the time axis. Call `arrange` first.
 
         Args:

@@ -19,9 +19,9 @@ from helios_desktop.core.model.formatting import (
     zone_of,
 )
 from helios_desktop.core.model.times import RangeS
-from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.viewpoint import MIN_RANGE_S, bounded
+from helios_desktop.core.recordings.time_parser import TimeParseError, parse_instant, resolve
+from helios_desktop.qt.navigation_state import MIN_RANGE_S, bounded
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton, make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.labels import make_note, show_text
@@ -78,7 +78,7 @@ class VisibleRange(QObject):
     @property
     def selected(self) -> RangeS | None:
         """Start and end of the fixed range, in seconds since the epoch; None while following the present."""
-        return self._view.viewpoint.zoom_s
+        return self._view.nav_state.zoom_s
 
     @property
     def recorded(self) -> RangeS | None:
@@ -306,7 +306,7 @@ class RangeDialog(ModalDialog):
         try:
             start_ns = self._parse(self.start.text())
             end_ns = self._parse(self.end.text())
-        except InstantError as error:
+        except TimeParseError as error:
             self._show_problem(str(error))
             return
         if start_ns >= end_ns:

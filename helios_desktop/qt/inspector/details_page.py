@@ -27,15 +27,15 @@ from PySide6.QtWidgets import QFrame, QTextBrowser, QWidget
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
 from helios_desktop.qt.compat.pyside import collapse_empty_blocks
+from helios_desktop.qt.style.dimensions import MARGIN, dimensions_for
 from helios_desktop.qt.style.icons import draw_symbol
-from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_dimmed
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_CHARACTERS: Final = 20_000
@@ -317,7 +317,7 @@ class DetailsText(QTextBrowser):
                 position is kept, and the call is ignored while the user has selected text.
         """
         theme = self._view.theme
-        px = measures_for(self.window().width()).body
+        px = dimensions_for(self.window().width()).body
         # The document keeps each picture by its name, also if the theme changes.
         body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.name()[1:]}/')
         body = f"<style>{page_style(theme, px)}</style>{body}"

@@ -31,9 +31,9 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.text_utils import as_sentence
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.state_at import read_related_events
+from helios_desktop.core.recordings.seek import read_related_events
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
@@ -44,9 +44,9 @@ from helios_desktop.qt.inspector.details_page import (
     section,
     steps,
 )
-from helios_desktop.qt.journal_file import read_journal
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.viewpoint import Viewpoint
+from helios_desktop.qt.journal_queries import read_journal
+from helios_desktop.qt.navigation_state import NavigationState
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.labels import show_text
 from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
@@ -105,7 +105,7 @@ class EventDetails(DetailsPage):
         self._loading: asyncio.Task[None] | None = None
 
         self.followed.connect(self._follow_link)
-        view.navigator.viewpoint_changed.connect(self._follow_row)
+        view.navigator.navigation_changed.connect(self._follow_row)
 
     @property
     def shown(self) -> Event | None:
@@ -115,7 +115,7 @@ class EventDetails(DetailsPage):
     @property
     def row(self) -> Row | None:
         """The row whose details the page shows, if any."""
-        return self._view.viewpoint.row
+        return self._view.nav_state.row
 
     @property
     def _number(self) -> int | None:
@@ -123,10 +123,10 @@ class EventDetails(DetailsPage):
 
     # Reading
 
-    def _follow_row(self, before: Viewpoint) -> None:
+    def _follow_row(self, before: NavigationState) -> None:
         """Start to read what belongs to the selected row: the related events, or the message of a sample."""
-        viewpoint = self._view.viewpoint
-        if (viewpoint.row, viewpoint.origin) == (before.row, before.origin):
+        nav_state = self._view.nav_state
+        if (nav_state.row, nav_state.origin) == (before.row, before.origin):
             return
 
         if self._loading is not None:
@@ -134,18 +134,18 @@ class EventDetails(DetailsPage):
         self._recorded_related = ()
         self._loading = None
         self._derivation = ""
-        self.subject = viewpoint.row.key if viewpoint.row else ""
+        self.subject = nav_state.row.key if nav_state.row else ""
         self.opened = ""
         self.text.marked = []
 
         number = self._number
-        self._message = viewpoint.origin if isinstance(viewpoint.origin, Observation) else None
+        self._message = nav_state.origin if isinstance(nav_state.origin, Observation) else None
         self._event = None if number is None else self._from_memory() or self._find_older(number)
 
         source = self._view.source
         path = None if source is None else source.recording_path
-        if source is not None and viewpoint.row is not None and isinstance(viewpoint.origin, SeriesKey):
-            self._loading = self._tasks.start(self._load_message(source, viewpoint.row, viewpoint.origin))
+        if source is not None and nav_state.row is not None and isinstance(nav_state.origin, SeriesKey):
+            self._loading = self._tasks.start(self._load_message(source, nav_state.row, nav_state.origin))
         elif path is not None and number is not None and self._event is not None:
             self._loading = self._tasks.start(self._load_related(path, number))
         self.redraw()
@@ -214,7 +214,7 @@ class EventDetails(DetailsPage):
             head += paragraph("This row may be out of date.", "See the timeline for its current state.")
 
         incidents = section("During", self._during(row.at_ns))
-        if view.viewpoint.origin is not None:
+        if view.nav_state.origin is not None:
             return head + section("The message as it arrived", self._message_text(self._message)) + incidents
         if (event := self._event) is None:
             return head + incidents
@@ -243,7 +243,7 @@ class EventDetails(DetailsPage):
     def _origin_text(self) -> str:
         view = self._view
         message = None
-        if view.viewpoint.origin is not None:
+        if view.nav_state.origin is not None:
             message = self._message
         elif self._event is not None and self._event.observation.kind in _MESSAGES:
             message = self._event.observation

@@ -6,12 +6,12 @@ from itertools import islice
 from typing import Final
 
 from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
-from helios_desktop.core.cluster.ingest.present_values import present_metrics
+from helios_desktop.core.cluster.ingest.staleness import present_metrics
 from helios_desktop.core.cluster.node_values import NODE_VALUES, NodeContext, disk_values
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.event import one_line
+from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     TimeStyle,
@@ -25,10 +25,10 @@ from helios_desktop.core.model.formatting import (
     signed_text,
 )
 from helios_desktop.core.model.health import Health, MemberHealth
+from helios_desktop.core.model.member_report import MemberReport
 from helios_desktop.core.model.message_summaries import stats_summary
 from helios_desktop.core.model.observation import Phase
-from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address_parser import parse_address
@@ -46,8 +46,8 @@ from helios_desktop.qt.inspector.details_page import (
     table,
 )
 from helios_desktop.qt.inspector.node_reports import quotes_about
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.viewpoint import Viewpoint
+from helios_desktop.qt.navigation_state import NavigationState
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.connection_text import phase_text
@@ -75,9 +75,9 @@ class NodeDetails(DetailsPage):
         self.test = self.add_button("Test connection", self._start_test)
         self.copy = self.add_button("Copy addresses", self._copy_addresses)
         self.json = self.add_button("JSON", self._toggle_json)
-        view.navigator.viewpoint_changed.connect(self._follow_node)
+        view.navigator.navigation_changed.connect(self._follow_node)
 
-    def _follow_node(self, before: Viewpoint) -> None:
+    def _follow_node(self, before: NavigationState) -> None:
         if before.node == self._view.node:
             return
         self._test.cancel()
@@ -332,7 +332,7 @@ def _metrics(state: ClusterState, node: str, now_ns: int) -> Iterator[DetailLine
         sent_ns = observer.report.lacking_metrics_ns.get(name, table.at_ns)
         age = "" if name in present else f"{age_text(now_ns - sent_ns)} ago"
         yield DetailLine(
-            one_line(title), sent_number_text(metric.value), one_line(f"({metric.type}) {metric.help}"), age
+            sanitize_line(title), sent_number_text(metric.value), sanitize_line(f"({metric.type}) {metric.help}"), age
         )
 
     omitted_count = len(table.value.metrics) - _MAX_METRICS

@@ -24,7 +24,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.playback.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note

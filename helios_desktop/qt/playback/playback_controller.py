@@ -13,13 +13,13 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.model.formatting import zone_of
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
-from helios_desktop.core.timeline.hindsight import is_trouble
+from helios_desktop.core.timeline.historical_health import is_trouble
+from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
+from helios_desktop.qt.app_interface import AppInterface
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.playback.notes_controller import NotesController
-from helios_desktop.qt.playback.saving_dialogs import (
+from helios_desktop.qt.playback.save_dialog import (
     RECORDING,
     REPORT,
     FileKind,
@@ -28,9 +28,9 @@ from helios_desktop.qt.playback.saving_dialogs import (
     save_report,
     time_span_options,
 )
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
+from helios_desktop.qt.widgets.base_save_dialog import default_folder, default_path
 from helios_desktop.qt.widgets.dialogs import OpenFileDialog, show_dialog
-from helios_desktop.qt.widgets.writing_dialog import default_folder, default_path
 from helios_system.tasks import Tasks
 
 _FILTERS: Final = (
@@ -156,7 +156,7 @@ class PlaybackController:
             dialog.deleteLater()
 
     def _add_note(self) -> None:
-        if (row := self._view.viewpoint.row) is not None and self._view.viewpoint.page == "inspector":
+        if (row := self._view.nav_state.row) is not None and self._view.nav_state.page == "inspector":
             self.notes_controller.add_note(row.event, (row.at_ns, None))
         elif (description := self._view.description) is not None and not self._view.is_present:
             self.notes_controller.add_note(None, description.span_ns)

@@ -20,9 +20,9 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.config.setting_schema import Setting, initial_value, split_annotated
 from helios_desktop.qt.style.style_sheet import GAP, SPACE
-from helios_desktop.qt.widgets.boxes import hbox, vbox
-from helios_desktop.qt.widgets.fields import NumberField, Segments, Switch
+from helios_desktop.qt.widgets.fields import NumberField, SegmentedControl, Switch
 from helios_desktop.qt.widgets.labels import make_label
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 
 _WIDTH_PX: Final = 200
 _NUMBER_PX: Final = 64
@@ -93,7 +93,7 @@ def _switch(on_change: OnChange) -> Control:
 
 
 def _choice(values: Sequence[str], titles: Mapping[str, str], on_change: OnChange) -> Control:
-    segments = Segments({value: titles.get(value, value) for value in values})
+    segments = SegmentedControl({value: titles.get(value, value) for value in values})
     segments.chosen.connect(on_change)
     return Control(segments, segments.show_value)
 

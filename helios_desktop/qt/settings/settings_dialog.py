@@ -17,13 +17,13 @@ from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_controls import control_for
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.style_sheet import GAP, PAD
-from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
 from helios_desktop.qt.widgets.fields import Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
+from helios_desktop.qt.widgets.layouts import hbox, scroll_area, vbox
 from helios_system.tasks import Tasks
 
 _NARROW_PX: Final = 112

@@ -14,10 +14,10 @@ from helios_desktop.core.model.formatting import (
     time_text,
 )
 from helios_desktop.core.model.health import LOST, ClusterHealth, Health, MemberHealth
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import DAY_NS, EpochNs
 from helios_protocol.topics import Topic
 

@@ -22,19 +22,18 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import RECEIVING
-from helios_desktop.core.model.sentences import as_sentence, members_text, plural
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.model.text_utils import as_sentence, members_text, plural
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.commands.actions import Action
 from helios_desktop.qt.commands.commands import shown_keys
+from helios_desktop.qt.style.dimensions import MARGIN, dimensions_for, scaled
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
-from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.subscriptions.toggles import SubscriptionsButton
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.announcements import announce
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.view_context import ViewContext
+from helios_desktop.qt.widgets.accessibility import announce
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.heading import Heading, Headline
 from helios_desktop.qt.widgets.labels import (
@@ -47,6 +46,7 @@ from helios_desktop.qt.widgets.labels import (
     show_text,
     show_tip,
 )
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.widgets.painting import environment_colours, is_production
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
@@ -57,7 +57,7 @@ from helios_desktop.qt.wording.connection_text import (
     shown_level,
     warning_text,
 )
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
@@ -128,7 +128,7 @@ class Header(QFrame):
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
-        view.navigator.viewpoint_changed.connect(self.refresh)
+        view.navigator.navigation_changed.connect(self.refresh)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions of the subscriptions."""
@@ -282,7 +282,7 @@ class Header(QFrame):
         navigator = view.navigator
         if navigator.selected is not None:
             return "Go live" if view.live else "Show all", navigator.go_back
-        if view.viewpoint.zoom_s is not None:
+        if view.nav_state.zoom_s is not None:
             return "Reset zoom", navigator.go_back
         if view.live:
             return "Pause", navigator.pause
@@ -384,7 +384,7 @@ class Header(QFrame):
 
         self.turn_on.setVisible(is_status_off)
         self.wait.setVisible(bool(countdown))
-        self.why.setVisible((health.level in _BAD_LEVELS or is_unexplained) and view.viewpoint.page != "why")
+        self.why.setVisible((health.level in _BAD_LEVELS or is_unexplained) and view.nav_state.page != "why")
         self.reconnect.setVisible(is_lost and not needs_login)
         self.sign_in.setVisible(needs_login)
         self.edit.setVisible(is_lost and has_failed and view.demo is None)
@@ -396,9 +396,9 @@ class Header(QFrame):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the size of the window."""
         super().resizeEvent(event)
-        measures = measures_for(self.window().width())
-        self.setFixedHeight(measures.header)
-        self._bar.setFixedHeight(measures.top_bar)
+        dimensions = dimensions_for(self.window().width())
+        self.setFixedHeight(dimensions.header)
+        self._bar.setFixedHeight(dimensions.top_bar)
         self._show_bar()
 
     def _build(self) -> None:
@@ -425,7 +425,7 @@ class Header(QFrame):
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
         self.pause.clicked.connect(self._on_pause_clicked)
-        self.setFixedHeight(measures_for(0).header)
+        self.setFixedHeight(dimensions_for(0).header)
 
 
 def headline_of(

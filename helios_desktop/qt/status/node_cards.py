@@ -9,13 +9,12 @@ from PySide6.QtGui import QColor, QFontMetrics, QResizeEvent
 from PySide6.QtWidgets import QGridLayout, QLayout, QPushButton, QSizePolicy, QWidget
 
 from helios_desktop.core.cluster.node_values import NODE_VALUES, TURNED_OFF
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.qt.status.card_text import Card, CardValue, cards_of
-from helios_desktop.qt.style.measures import MARGIN, scaled
+from helios_desktop.qt.style.dimensions import MARGIN, scaled
 from helios_desktop.qt.style.style_sheet import BODY, GAP, PAD, SMALL
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import RowButton
 from helios_desktop.qt.widgets.labels import (
     ElidedLabel,
@@ -27,6 +26,7 @@ from helios_desktop.qt.widgets.labels import (
     show_text,
     show_tip,
 )
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitting_size, measure_text
 
 _FRAME_PX: Final = 2 * PAD + GAP
@@ -62,7 +62,7 @@ class NodeCards(QWidget):
         self.setAccessibleName("Nodes")
 
         view.appearance_changed.connect(self.refresh)
-        view.navigator.viewpoint_changed.connect(self.refresh)
+        view.navigator.navigation_changed.connect(self.refresh)
 
     def refresh(self) -> None:
         """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""

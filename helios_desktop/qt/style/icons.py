@@ -8,7 +8,7 @@ from PySide6.QtGui import QColor, QIcon, QPainter, QPixmap
 from PySide6.QtSvg import QSvgRenderer
 
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 
 ICON_PX: Final = 16
 _RATIOS: Final = (1, 2, 3)

@@ -8,7 +8,7 @@ from typing import Final
 
 from PySide6.QtGui import QColor
 
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.dimensions import scaled
 
 SPACE: Final = 4
 """This is the unit of all distances, in device-independent pixels."""

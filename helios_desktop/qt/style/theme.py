@@ -15,8 +15,8 @@ from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.member_colours import MemberColour
-from helios_desktop.core.model.report import Role
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.core.model.member_report import Role
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.style_sheet import BODY, MONO, style_sheet
 
 UI_FAMILY: Final = "Inter"

@@ -10,18 +10,18 @@ from PySide6.QtWidgets import QFrame
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.formatting import TimeStyle, amount_text, clock_style, minute_text, rough_age_text
-from helios_desktop.core.model.report import Sourced
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.member_report import Sourced
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.style_sheet import BODY, GAP, PAD, SMALL
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.fields import Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_kind, show_text
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD
 from helios_protocol.message_types import PERIODIC_TYPES, SUBSCRIPTIONS, types_of
 from helios_protocol.timestamps import DAY_NS, EpochNs

@@ -12,8 +12,8 @@ from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
 from helios_desktop.qt.style.style_sheet import SMALL, SPACE
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.widgets.boxes import hbox
 from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.layouts import hbox
 
 _SHORT_FROM: Final = 10_000
 _TIPS: Final = {

@@ -14,22 +14,22 @@ from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QButtonGroup, QCheckBox, QLayout, QPlainTextEdit, QRadioButton, QWidget
 
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
-from helios_desktop.core.export.event_source import EventSource, KeptTimeline, source_of
-from helios_desktop.core.export.events_file import ExportRequest, count_rows, first_lines, read_header, write_export
+from helios_desktop.core.export.event_source import EventSource, TimelineCache, source_of
+from helios_desktop.core.export.exporter import ExportRequest, count_rows, first_lines, read_header, write_export
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.model.formatting import TimeStyle, count_text, row_time_text, size_text
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.text_utils import as_sentence
 from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.threads import Progress, in_thread
-from helios_desktop.core.timeline.filter_text import filter_text
+from helios_desktop.core.timeline.filter_syntax import filter_text
 from helios_desktop.core.timeline.row import ALL_KINDS, DEFAULT_KINDS, Query, Row, RowKind
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.view_context import ViewContext
+from helios_desktop.qt.widgets.base_save_dialog import BaseSaveDialog, Write, default_path, radio_rows
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
-from helios_desktop.qt.widgets.fields import Segments
+from helios_desktop.qt.widgets.fields import SegmentedControl
 from helios_desktop.qt.widgets.labels import make_label
-from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, default_path, radio_rows
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_system.tasks import LatestTask, Tasks
 
 MAX_COPIED: Final = 2_000
@@ -42,7 +42,7 @@ _FOLDER: Final = "export/folder"
 _FORMAT: Final = "export/format"
 
 
-class ExportDialog(WritingDialog):
+class ExportDialog(BaseSaveDialog):
     """Exports timeline rows of the shown cluster or recording, as it is when the dialog is created.
 
     Args:
@@ -77,7 +77,7 @@ class ExportDialog(WritingDialog):
         self._settings = settings
         self._clicked_format = file_format  # for a name whose suffix stands for no format
 
-        self._kept_timeline = KeptTimeline()
+        self._kept_timeline = TimelineCache()
         self._source = dataclasses.replace(source_of(source), kept=self._kept_timeline)
         self._counting = LatestTask(tasks)
         self._previewing = LatestTask(tasks)
@@ -93,7 +93,7 @@ class ExportDialog(WritingDialog):
         self.scopes = [QRadioButton(_scope_text(scope, view).replace("&", "&&")) for scope in self._queries]
         self.counts = [make_label(kind="faint") for _query in self._queries]
 
-        self.formats = Segments({name: choice.label for name, choice in FORMATS.items()})
+        self.formats = SegmentedControl({name: choice.label for name, choice in FORMATS.items()})
         self.formats.show_value(file_format)
         self.format_note = make_label(kind="faint")
         self.is_utc = QCheckBox("Times in UTC")

@@ -12,14 +12,14 @@ from PySide6.QtWidgets import QApplication, QCompleter, QLineEdit, QMenu, QWidge
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.times import RangeS
-from helios_desktop.core.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
+from helios_desktop.core.timeline.filter_syntax import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.core.timeline.row import RowKind
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
+from helios_desktop.qt.style.dimensions import MARGIN, OUTDENT, dimensions_for, scaled
 from helios_desktop.qt.timeline.chips import Chips
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_font, show_kind, show_tip
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_protocol.timestamps import NS
 
 _TYPING_MS: Final = 120
@@ -299,7 +299,7 @@ class TimelineHeader(QWidget):
         return self.width() >= scaled(_WORDS_FROM_PX)
 
     def _show_enlarged(self) -> None:
-        word, symbol = ("Restore", "restore") if self._view.viewpoint.is_timeline_enlarged else ("Enlarge", "enlarge")
+        word, symbol = ("Restore", "restore") if self._view.nav_state.is_timeline_enlarged else ("Enlarge", "enlarge")
         self.enlarge.show_parts(word if self._has_words else "", symbol)
         self.enlarge.setAccessibleName(f"{word} the timeline")
 
@@ -340,7 +340,7 @@ class TimelineHeader(QWidget):
             show_tip(button, "" if has_words else button.accessibleName())
         self._show_enlarged()
 
-        px = measures_for(self.window().width()).body
+        px = dimensions_for(self.window().width()).body
         show_font(self._title, px, QFont.Weight.DemiBold)
         for button in self.findChildren(ToolButton):
             show_font(button, px)
@@ -379,5 +379,5 @@ class TimelineHeader(QWidget):
         self._typing_timer.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._on_nodes_clicked)
         self._view.appearance_changed.connect(self._follow_zone)
-        self._view.navigator.viewpoint_changed.connect(self._show_filter)
-        self._view.navigator.viewpoint_changed.connect(self._show_enlarged)
+        self._view.navigator.navigation_changed.connect(self._show_filter)
+        self._view.navigator.navigation_changed.connect(self._show_enlarged)

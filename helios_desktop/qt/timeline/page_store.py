@@ -15,9 +15,9 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import Timeline
-from helios_desktop.qt.journal_file import OpenFile
+from helios_desktop.qt.journal_queries import JournalQueries
 from helios_desktop.qt.timeline.loader import Loader, Page, Pager
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import LatestTask, Tasks
 
@@ -60,7 +60,7 @@ class PageStore(QObject):
         self._view = view
         self._origin = _Origin()
         self._loader: Loader | None = None
-        self._file: OpenFile | None = None
+        self._file: JournalQueries | None = None
 
         self.page = Page()
         self.is_valid = False
@@ -119,7 +119,7 @@ class PageStore(QObject):
     def _open(self, path: Path | None) -> None:
         self.close()
         if self._origin != _Origin():
-            self._file = None if path is None else OpenFile(path)
+            self._file = None if path is None else JournalQueries(path)
             self._loader = Loader(path, self._origin.live)
         self.query_needed.emit()
 

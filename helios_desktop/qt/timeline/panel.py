@@ -15,7 +15,8 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
+from helios_desktop.qt.navigation_state import NavigationState, Pane
+from helios_desktop.qt.style.dimensions import MARGIN, OUTDENT, dimensions_for
 from helios_desktop.qt.timeline.columns import ColumnTitles, fit_columns
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
@@ -24,10 +25,9 @@ from helios_desktop.qt.timeline.loader import STEP, Page, Pager
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.page_store import PageStore
 from helios_desktop.qt.timeline.row_list import RowList
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.viewpoint import Pane, Viewpoint
-from helios_desktop.qt.widgets.boxes import vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.clipboard import show_at_pointer
+from helios_desktop.qt.widgets.layouts import vbox
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import Tasks
 
@@ -93,7 +93,7 @@ class TimelinePanel(QWidget):
                 keys="Ctrl+T",
                 tip="Enlarge the timeline, or restore it",
                 needs=needs_data,
-                is_on=lambda: self._view.viewpoint.is_timeline_enlarged,
+                is_on=lambda: self._view.nav_state.is_timeline_enlarged,
                 synonyms="maximize maximise expand restore table columns",
             ),
             Action(
@@ -137,11 +137,11 @@ class TimelinePanel(QWidget):
         return Query(self.header.chips.kinds, event_filter)
 
     def _range_ns(self) -> tuple[EpochNs | None, EpochNs | None]:
-        viewpoint = self._view.viewpoint
-        if viewpoint.range_s is not None:
-            return round(viewpoint.range_s[0] * NS), round(viewpoint.range_s[1] * NS)
+        nav_state = self._view.nav_state
+        if nav_state.range_s is not None:
+            return round(nav_state.range_s[0] * NS), round(nav_state.range_s[1] * NS)
         if length_s := self._length_s():
-            end_ns = viewpoint.paused_ns or self._view.end_ns
+            end_ns = nav_state.paused_ns or self._view.end_ns
             return end_ns - length_s * NS, None
         return None, None
 
@@ -261,17 +261,17 @@ class TimelinePanel(QWidget):
         """Load the rows of `query` from the start: those around the selection, or else the newest."""
         self._store.invalidate()
 
-        at_ns = _time_of_selection(self._view.viewpoint)
+        at_ns = _time_of_selection(self._view.nav_state)
         if at_ns is None:
             self._load(Pager.newest, then=self.rows.scrollToTop)
         else:
             self.scroll_to(at_ns, self._is_selected)
 
     def _is_selected(self, row: Row) -> bool:
-        return self._view.viewpoint.selects(row)
+        return self._view.nav_state.selects(row)
 
-    def _follow(self, before: Viewpoint) -> None:
-        now = self._view.viewpoint
+    def _follow(self, before: NavigationState) -> None:
+        now = self._view.nav_state
         if (now.row, now.incident) != (before.row, before.incident) and not self._is_opening:
             self.rows.clearSelection()
 
@@ -282,8 +282,8 @@ class TimelinePanel(QWidget):
         elif not self._is_opening:
             self._scroll_to_selection(before)
 
-    def _scroll_to_selection(self, before: Viewpoint) -> None:
-        now = self._view.viewpoint
+    def _scroll_to_selection(self, before: NavigationState) -> None:
+        now = self._view.nav_state
         is_new_row = now.row is not None and now.row != before.row
         is_new_incident = now.incident is not None and now.incident != before.incident
         selection_ns = _time_of_selection(now)
@@ -377,13 +377,13 @@ class TimelinePanel(QWidget):
 
     def _toggle_enlarged(self) -> None:
         self.setFocus()
-        self._view.navigator.enlarge(None if self._view.viewpoint.is_timeline_enlarged else Pane.TIMELINE)
+        self._view.navigator.enlarge(None if self._view.nav_state.is_timeline_enlarged else Pane.TIMELINE)
 
     def _show_columns(self) -> None:
         view = self._view
         columns = None
-        if view.viewpoint.is_timeline_enlarged:
-            columns = fit_columns(view, self.width(), measures_for(self.window().width()).body)
+        if view.nav_state.is_timeline_enlarged:
+            columns = fit_columns(view, self.width(), dimensions_for(self.window().width()).body)
             self.titles.show_columns(columns, view.latest.noun)
 
         if columns != self.rows.delegate.columns:
@@ -484,14 +484,14 @@ class TimelinePanel(QWidget):
         view = self._view
         view.navigator.present_requested.connect(self._reset_list)
         view.navigator.time_selected.connect(self.refresh)
-        view.navigator.viewpoint_changed.connect(self._follow)
-        view.navigator.viewpoint_changed.connect(self._show_columns)
+        view.navigator.navigation_changed.connect(self._follow)
+        view.navigator.navigation_changed.connect(self._show_columns)
         view.notes_changed.connect(self._show_notes)
         view.appearance_changed.connect(self.show_query)
         view.appearance_changed.connect(rows.viewport().update)
 
 
-def _time_of_selection(viewpoint: Viewpoint) -> EpochNs | None:
-    if viewpoint.row is not None:
-        return viewpoint.row.at_ns
-    return viewpoint.at_ns if viewpoint.incident is None else viewpoint.incident.incident.since_ns
+def _time_of_selection(nav_state: NavigationState) -> EpochNs | None:
+    if nav_state.row is not None:
+        return nav_state.row.at_ns
+    return nav_state.at_ns if nav_state.incident is None else nav_state.incident.incident.since_ns

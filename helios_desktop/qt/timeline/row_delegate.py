@@ -11,13 +11,13 @@ from PySide6.QtWidgets import QStyle, QStyledItemDelegate, QStyleOptionViewItem
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, age_text, count_text, time_text
 from helios_desktop.core.timeline.row import Row, RowKind
+from helios_desktop.qt.style.dimensions import OUTDENT, dimensions_for, scaled
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
-from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
 from helios_desktop.qt.style.style_sheet import RADIUS
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.timeline.columns import COLUMN_GAP_PX, SYMBOL_PX, Columns
 from helios_desktop.qt.timeline.model import Line, TimelineModel
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 from helios_desktop.qt.wording.event_text import lasting_colour
@@ -52,14 +52,14 @@ class RowDelegate(QStyledItemDelegate):
 
     def sizeHint(self, option: QStyleOptionViewItem, _index: Index) -> QSize:
         """Return the height of a line."""
-        return QSize(0, measures_for(option.widget.window().width()).row)
+        return QSize(0, dimensions_for(option.widget.window().width()).row)
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         """Draw one line."""
         line = self._model.lines[index.row()]
         theme = self._view.theme
         window = option.widget.window()
-        px = measures_for(window.width()).body
+        px = dimensions_for(window.width()).body
         area = QRectF(0, option.rect.y(), option.widget.width() - OUTDENT // 2, option.rect.height())
 
         with QPainterStateGuard(painter):

@@ -14,11 +14,11 @@ from helios_desktop.core.model.formatting import count_text, duration_text
 from helios_desktop.core.timeline.fault_bars import fault_at
 from helios_desktop.core.timeline.grouping import unbundled
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.style.measures import OUTDENT, measures_for
+from helios_desktop.qt.style.dimensions import OUTDENT, dimensions_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.timeline.model import Line, TimelineModel
 from helios_desktop.qt.timeline.row_delegate import RowDelegate
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_protocol.timestamps import EpochNs
 
@@ -163,7 +163,7 @@ class RowList(QListView):
 
     @property
     def _row_px(self) -> int:
-        return measures_for(self.window().width()).row
+        return dimensions_for(self.window().width()).row
 
     def _in_view(self) -> list[Line]:
         top = self.verticalScrollBar().value()
@@ -302,7 +302,7 @@ class RowList(QListView):
         self._place_button()
         if not self._model.lines:
             with QPainter(self.viewport()) as painter:
-                painter.setFont(ui_font(measures_for(self.window().width()).body))
+                painter.setFont(ui_font(dimensions_for(self.window().width()).body))
                 painter.setPen(self._view.theme.text_secondary)
                 area = QRect(OUTDENT, 0, self.width(), self._row_px)
                 painter.drawText(area, Qt.AlignmentFlag.AlignVCenter, self.accessibleDescription())

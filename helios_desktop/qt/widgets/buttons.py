@@ -7,8 +7,8 @@ from PySide6.QtCore import QEvent, QSize, Qt
 from PySide6.QtGui import QIcon, QKeyEvent
 from PySide6.QtWidgets import QPushButton, QSizePolicy, QStyleOptionToolButton, QToolButton, QWidget
 
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.icons import ICON_PX, line_icon
-from helios_desktop.qt.style.measures import scaled
 
 PADDING: Final = 8
 """This is the distance from the edge of a `ToolButton` to its text, in pixels."""

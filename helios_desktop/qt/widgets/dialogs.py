@@ -28,10 +28,10 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.style_sheet import GAP, PAD, SPACE
-from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
 from helios_desktop.qt.widgets.labels import make_label, make_rule
+from helios_desktop.qt.widgets.layouts import hbox, scroll_area, vbox
 
 NARROW: Final = 560
 MEDIUM: Final = 720

@@ -31,14 +31,14 @@ from PySide6.QtWidgets import (
 )
 
 from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
-from helios_desktop.qt.widgets.boxes import hbox
+from helios_desktop.qt.widgets.layouts import hbox
 
 _TRACK: Final = QSize(32, 20)
 _SWATCH_PX: Final = 12
 _COLOURS: Final = {"Default colour": ""} | {name.capitalize(): colour for name, colour in BADGES.items()}
 
 
-class Segments(QFrame):
+class SegmentedControl(QFrame):
     """A segmented control for up to five choices. `titles` maps each value to its title."""
 
     chosen = Signal(str)

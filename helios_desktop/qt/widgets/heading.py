@@ -6,9 +6,9 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QColor, QResizeEvent
 from PySide6.QtWidgets import QSizePolicy, QWidget
 
-from helios_desktop.qt.style.measures import measures_for, scaled
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.style.dimensions import dimensions_for, scaled
 from helios_desktop.qt.widgets.labels import Symbol, Text
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.widgets.painting import MEDIUM, fitting_size, measure_text
 
 _GAP: Final = 14
@@ -66,17 +66,17 @@ class Heading(QWidget):
             prefers_warning: If sentence and warning do not both fit, show the warning, and not the sentence.
         """
         self._shown = headline, symbol, symbol_colour, prefers_warning
-        measures = measures_for(self.window().width())
+        dimensions = dimensions_for(self.window().width())
         text, duration, sentence, warning = headline
-        symbol_px = measures.headline * 0.86
+        symbol_px = dimensions.headline * 0.86
         room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
         room -= sum(control.sizeHint().width() + _GAP for control in self._controls if not control.isHidden())
-        px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
+        px = fitting_size(text, room, *range(dimensions.headline, 19, -2), weight=MEDIUM)
 
         if duration and measure_text(text + duration, px, MEDIUM) > room:
             sentence = f"{duration[0].upper()}{duration[1:]}. {sentence}"
             duration = ""
-        if warning and measure_text(sentence + warning, measures.title) > self.contentsRect().width() - _GAP:
+        if warning and measure_text(sentence + warning, dimensions.title) > self.contentsRect().width() - _GAP:
             if prefers_warning:
                 sentence = ""
             else:
@@ -85,8 +85,8 @@ class Heading(QWidget):
         self._symbol.display(symbol, symbol_colour or self.title.palette().windowText().color(), symbol_px)
         self.title.display(text, px)
         self.duration.display(duration, px)
-        self.sentence.display(sentence, measures.title)
-        self.warning.display(warning, measures.title)
+        self.sentence.display(sentence, dimensions.title)
+        self.warning.display(warning, dimensions.title)
         self.sentence.setVisible(bool(sentence) or not warning)
         self.warning.setVisible(bool(warning))
 

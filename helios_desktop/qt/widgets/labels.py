@@ -8,8 +8,8 @@ from PySide6.QtWidgets import QFrame, QGraphicsOpacityEffect, QLabel, QSizePolic
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.qt.compat.pyside import repolish
+from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.icons import ICON_PX, symbol_pixmap
-from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import BODY, SMALL
 from helios_desktop.qt.style.theme import ui_font
 

@@ -18,10 +18,10 @@ from helios_desktop.qt.commands.actions import (
     needs_demo,
     needs_live_cluster,
 )
-from helios_desktop.qt.shown import File, Live, OnAllClusters, OnStartPage, live_of
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.pages import File, Live, OnAllClusters, OnStartPage, live_of
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.panels import Panels
-from helios_system.portable import IS_MACOS
+from helios_system.compat import IS_MACOS
 
 _IN_FRONT: Final = {
     OnStartPage: "this page",

@@ -22,13 +22,12 @@ from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.qt.clusters.open_clusters import WORST_FIRST, state_of
-from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.app_interface import AppInterface
+from helios_desktop.qt.clusters.cluster_menu import WORST_FIRST, state_of
 from helios_desktop.qt.status.card_text import Card, cards_of
 from helios_desktop.qt.status.header import headline_of
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import hbox, scroll_area, vbox
+from helios_desktop.qt.style.dimensions import MARGIN, OUTDENT, dimensions_for, scaled
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import PADDING, RowButton, ToolButton
 from helios_desktop.qt.widgets.heading import Headline
 from helios_desktop.qt.widgets.labels import (
@@ -41,6 +40,7 @@ from helios_desktop.qt.widgets.labels import (
     show_text,
     show_tip,
 )
+from helios_desktop.qt.widgets.layouts import hbox, scroll_area, vbox
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
@@ -234,7 +234,7 @@ class IncidentButton(RowButton):
 
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
-        px = measures_for(self.window().width()).body
+        px = dimensions_for(self.window().width()).body
         lines = when, opened.shown_config.name, opened.names.shorten(row.sentence), row.duration
         for label, line in zip(self._texts, lines, strict=True):
             label.display(line, px)
@@ -288,7 +288,7 @@ class ClusterCard(RowButton):
         self.summary = summary_of(self._opened, self._problems, self._view)
         summary = self.summary
         theme = self._view.theme
-        measures = measures_for(self.window().width())
+        dimensions = dimensions_for(self.window().width())
         headline = summary.headline
         band = theme.band(summary.level)
         room = self.width() - 2 * OUTDENT
@@ -296,26 +296,26 @@ class ClusterCard(RowButton):
         self.setAccessibleName(summary.text)
         show_tip(self, "\n".join(card.node for card in summary.nodes))
         show_health(self, summary.level)
-        self._name.display(summary.name, measures.body)
+        self._name.display(summary.name, dimensions.body)
         fill = band.badge if is_production(summary.environment) else None
         self.badge.show_text(summary.environment, fill, band.text)
-        self._domain.display(self._opened.names.label, measures.body)
+        self._domain.display(self._opened.names.label, dimensions.body)
 
         px = fitting_size(headline.text + headline.duration, room - 12, 28, 22, 17, weight=MEDIUM)
         self._title.display(headline.text, px)
         self._duration.display(headline.duration, px)
-        show_font(self._sentence, measures.title)
+        show_font(self._sentence, dimensions.title)
         show_text(self._sentence, f"{headline.sentence} {headline.warning}".rstrip())
-        self._commits.display("Commits", measures.body)
-        self._rate.display(rate_text(summary.commits), measures.title)
+        self._commits.display("Commits", dimensions.body)
+        self._rate.display(rate_text(summary.commits), dimensions.title)
 
         self._set_row_count(len(summary.nodes))
         for card, row in zip(summary.nodes, self._nodes, strict=True):
             colour = band.emphasis if summary.level is Health.CRITICAL else theme.role_colour(card.role)
             row.symbol.display(card.symbol, colour)
-            row.name.display(fit_name(self._opened.names, card.node, measures.body, room / 2), measures.body)
-            row.state.display(card.state, measures.body)
-            row.brief.display(card.brief, measures.body)
+            row.name.display(fit_name(self._opened.names, card.node, dimensions.body, room / 2), dimensions.body)
+            row.state.display(card.state, dimensions.body)
+            row.brief.display(card.brief, dimensions.body)
         self.update()
 
     def _set_row_count(self, count: int) -> None:

@@ -12,13 +12,13 @@ from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess, DemoError
 from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.qt.commands.palette_entries import PaletteEntry
-from helios_desktop.qt.style.measures import MARGIN
+from helios_desktop.qt.style.dimensions import MARGIN
 from helios_desktop.qt.style.style_sheet import GAP
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import scroll_area, vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
+from helios_desktop.qt.widgets.layouts import scroll_area, vbox
 from helios_system.tasks import Tasks
 
 STOP_LEADER: Final = "Stop the leader"

@@ -4,10 +4,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.headline import headline_incident
 from helios_desktop.core.model.formatting import clock_style
-from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
+from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.navigator import latest_version
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_protocol.timestamps import NS
 
@@ -24,7 +24,7 @@ class IncidentController:
         self._side = side
         self._charts = charts
         self._refreshed: object = None
-        view.navigator.viewpoint_changed.connect(self._update)
+        view.navigator.navigation_changed.connect(self._update)
         view.time_changed.connect(self._update)
         view.navigator.incident_opened.connect(self._zoom)
         view.appearance_changed.connect(self._update)

@@ -8,7 +8,7 @@ from PySide6.QtCore import QByteArray, QPoint, QSettings, Qt
 from PySide6.QtWidgets import QMainWindow, QWidget
 
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.qt.graphs.placed_graph import (
+from helios_desktop.qt.graphs.graph_layout import (
     AXIS_PX,
     FIRST_GRAPH_PX,
     GAP_PX,
@@ -16,9 +16,9 @@ from helios_desktop.qt.graphs.placed_graph import (
     OTHER_GRAPH_PX,
     TITLE_PX,
 )
-from helios_desktop.qt.graphs.shown_graphs import DEFAULT_GRAPH_COUNT
+from helios_desktop.qt.graphs.visible_graphs import DEFAULT_GRAPH_COUNT
 from helios_desktop.qt.status.header import label_of
-from helios_desktop.qt.style.measures import Measures, scaled
+from helios_desktop.qt.style.dimensions import Dimensions, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
 
 SIZE: Final = (1280, 800)
@@ -87,36 +87,36 @@ def fit_graphs(room: int, wanted: int) -> Heights:
     return Heights(graphs, (room - graphs_px(graphs, 0)) // graphs if graphs else 0)
 
 
-def lanes_room(height: int, measures: Measures | None = None) -> int:
+def lanes_room(height: int, dimensions: Dimensions | None = None) -> int:
     """Return the height that is left for lanes if the latency and one more graph have what they need.
 
     Args:
         height: The height to share, in pixels.
-        measures: Supplies the height of a row if the timeline shares that height too.
+        dimensions: Supplies the height of a row if the timeline shares that height too.
     """
-    if measures is not None:
-        height -= _chips_px(measures) + _ROWS_BELOW_LANES * measures.row
+    if dimensions is not None:
+        height -= _chips_px(dimensions) + _ROWS_BELOW_LANES * dimensions.row
     return height - graphs_px(2, _least_px(2))
 
 
-def _chips_px(measures: Measures) -> int:
-    return measures.row + 6
+def _chips_px(dimensions: Dimensions) -> int:
+    return dimensions.row + 6
 
 
-def share_height(room: int, graphs: int, measures: Measures) -> Heights:
+def share_height(room: int, graphs: int, dimensions: Dimensions) -> Heights:
     """Return how many graphs to show by default, and their height, so that the timeline keeps some rows.
 
     Args:
         room: The height below the lanes for graphs and timeline together, in pixels.
         graphs: The number of wanted graphs. The result can have fewer, or none.
-        measures: Supplies the height of a timeline row.
+        dimensions: Supplies the height of a timeline row.
     """
-    room -= _chips_px(measures)
-    graphs = fit_graphs(room - MIN_ROWS * measures.row, graphs).graphs
+    room -= _chips_px(dimensions)
+    graphs = fit_graphs(room - MIN_ROWS * dimensions.row, graphs).graphs
     if not graphs:
         return Heights(0, 0)
     most, good, wanted = (
-        (room - rows * measures.row - graphs_px(graphs, 0)) // graphs for rows in (MIN_ROWS, GOOD_ROWS, WANTED_ROWS)
+        (room - rows * dimensions.row - graphs_px(graphs, 0)) // graphs for rows in (MIN_ROWS, GOOD_ROWS, WANTED_ROWS)
     )
     least = min(most, _average_px(graphs, OTHER_GRAPH_PX))
     return Heights(graphs, max(least, min(good, _average_px(graphs, MIN_GRAPH_PX)), wanted))
@@ -127,16 +127,16 @@ def extra_spacing(height: int) -> int:
     return _SPACING_PX if height >= scaled(_SPACING_FROM_PX) else 0
 
 
-def default_graphs_px(room: int, measures: Measures) -> int:
+def default_graphs_px(room: int, dimensions: Dimensions) -> int:
     """Return the graphs' share of `room`. It ignores their number, so that adding one does not move the metric list."""
-    return graphs_px(*share_height(room, DEFAULT_GRAPH_COUNT, measures))
+    return graphs_px(*share_height(room, DEFAULT_GRAPH_COUNT, dimensions))
 
 
-def default_heights(room: int, wanted: int, measures: Measures) -> Heights:
+def default_heights(room: int, wanted: int, dimensions: Dimensions) -> Heights:
     """Fit up to `wanted` graphs into `default_graphs_px`. The first plot may shrink to make room for one more graph."""
-    total_px = default_graphs_px(room, measures)
+    total_px = default_graphs_px(room, dimensions)
     heights = fit_graphs(total_px, wanted)
-    min_graphs = share_height(room, min(wanted, DEFAULT_GRAPH_COUNT + 1), measures).graphs
+    min_graphs = share_height(room, min(wanted, DEFAULT_GRAPH_COUNT + 1), dimensions).graphs
     if heights.graphs >= min_graphs:
         return heights
     return Heights(min_graphs, (total_px - graphs_px(min_graphs, 0)) // min_graphs)

@@ -23,21 +23,21 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import LinkError, address_in
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.qt import shown
+from helios_desktop.qt import pages
 from helios_desktop.qt.alerts.alerting import ClusterAlert
-from helios_desktop.qt.clusters.open_clusters import ClusterMenu
+from helios_desktop.qt.app_interface import AppInterface
+from helios_desktop.qt.clusters.cluster_menu import ClusterMenu
 from helios_desktop.qt.commands.actions import Action
 from helios_desktop.qt.commands.command_controller import CommandController
 from helios_desktop.qt.commands.palette_entries import Source, cluster_entries
 from helios_desktop.qt.connect.connect_controller import ConnectController
-from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.playback.playback_controller import PlaybackController
+from helios_desktop.qt.refresh_throttle import RefreshThrottle
 from helios_desktop.qt.settings.settings_controller import SettingsController
 from helios_desktop.qt.style.theme import Theme, apply_style_sheet
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.boxes import vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.dialogs import dropped_files
+from helios_desktop.qt.widgets.layouts import vbox
 from helios_desktop.qt.window.actions import action_context, window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
@@ -85,7 +85,7 @@ class MainWindow(QMainWindow):
         self._closed = asyncio.Event()
         self._tasks = Tasks()
 
-        self.pacer = Pacer(self, self._can_wait)
+        self.throttle = RefreshThrottle(self, self._can_wait)
         self.appearance = Appearance(app, host.settings, theme)
         theme = self.appearance.theme
         self.view = ViewContext(theme, self.appearance.times, settings)
@@ -115,7 +115,7 @@ class MainWindow(QMainWindow):
             show_error=self.show_error,
             show_busy=self.start_page.set_busy,
             list_saved_clusters=self._list_saved_clusters,
-            refresh=self.pacer.refresh,
+            refresh=self.throttle.refresh,
         )
         self.clusters = ClusterMenu(host, self.view.navigator, self._connect_controller)
         self._mute_controller = MuteController(host.mutes, self.view, self._header, self._banner)
@@ -161,7 +161,7 @@ class MainWindow(QMainWindow):
         """Count the alerts of all clusters: open alerts in the title, new alerts above the timeline and in the menu."""
         self._alerts = alerts
         self._count_alerts()
-        self.pacer.request_refresh()
+        self.throttle.request_refresh()
 
     def _count_alerts(self) -> None:
         cluster = self.view.navigator.cluster
@@ -240,7 +240,7 @@ class MainWindow(QMainWindow):
     async def shut_down(self) -> None:
         """Stop all tasks and close all files. The window must not be used afterwards."""
         self._subscriptions.close()
-        self.pacer.stop()
+        self.throttle.stop()
         self.panels.close_files()  # first, so that they start no more tasks
         await self._tasks.close()
         await self.view.navigator.shut_down()
@@ -251,7 +251,7 @@ class MainWindow(QMainWindow):
     def _follow_source(self) -> None:
         self._subscriptions.close()
         if (monitor := self.view.live) is not None:
-            self._subscriptions.callback(monitor.listen(self.pacer.on_observation))
+            self._subscriptions.callback(monitor.listen(self.throttle.on_observation))
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
 
         # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
@@ -261,7 +261,7 @@ class MainWindow(QMainWindow):
 
     def _follow_navigator(self) -> None:
         page: QWidget
-        if isinstance(self.view.navigator.shown, shown.OnAllClusters):
+        if isinstance(self.view.navigator.shown, pages.OnAllClusters):
             page = self.all_clusters
         elif self.view.is_covered:
             page = self.start_page
@@ -275,14 +275,14 @@ class MainWindow(QMainWindow):
 
         self._count_alerts()
         self._enable_actions()
-        self.pacer.refresh()
+        self.throttle.refresh()
 
     def _enable_actions(self) -> None:
         self.commands.set_context(action_context(self.view))
 
     def _can_wait(self) -> bool:
         """Return whether periodic messages can be drawn later without a visible difference."""
-        return self.view.is_calm and not (self.view.is_covered or self.panels.lists_periodic)
+        return self.view.is_stable and not (self.view.is_covered or self.panels.lists_periodic)
 
     def _show_title(self) -> None:
         self.setWindowTitle(window_title(self.view.source, sum(alert.is_open for alert in self._alerts)))
@@ -291,7 +291,7 @@ class MainWindow(QMainWindow):
         """The log of the live cluster was replaced, or older events were fetched."""
         self.panels.reload()
         self._show_title()
-        self.pacer.request_refresh()
+        self.throttle.request_refresh()
 
     # Input
 
@@ -372,7 +372,7 @@ class MainWindow(QMainWindow):
         apply_style_sheet(self, theme)
         self.view.set_appearance(theme, self.appearance.times)
         self.command_controller.set_theme(theme)
-        self.pacer.refresh()
+        self.throttle.refresh()
 
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
         """Return the possible keys of a setting that is a table, with their titles."""
@@ -403,7 +403,7 @@ class MainWindow(QMainWindow):
         navigator = self.view.navigator
         self.view.source_changed.connect(self._follow_source)
         navigator.shown_changed.connect(self._follow_navigator)
-        navigator.viewpoint_changed.connect(self._enable_actions)
+        navigator.navigation_changed.connect(self._enable_actions)
         navigator.incident_opened.connect(self._mark_incidents_seen)
         navigator.failed.connect(self.show_error)
 
@@ -430,12 +430,12 @@ class MainWindow(QMainWindow):
         )
         self.panels.add_actions(self.commands)
 
-        self.panels.add_to_pacer(self.pacer)
-        self.pacer.add(self._header, self._mute_controller.refresh)
-        self.pacer.add(self.start_page, self._start_controller.refresh)
-        self.pacer.add(self.all_clusters, self.all_clusters.refresh)
-        self.pacer.add(self, self._show_title)
-        self.pacer.add(self.panels, lambda: self._banner.show_other_clusters(self._host.opened))
+        self.panels.add_to_throttle(self.throttle)
+        self.throttle.add(self._header, self._mute_controller.refresh)
+        self.throttle.add(self.start_page, self._start_controller.refresh)
+        self.throttle.add(self.all_clusters, self.all_clusters.refresh)
+        self.throttle.add(self, self._show_title)
+        self.throttle.add(self.panels, lambda: self._banner.show_other_clusters(self._host.opened))
 
     def _all_actions(self) -> tuple[Action, ...]:
         """Return the actions of all parts."""

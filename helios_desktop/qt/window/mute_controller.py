@@ -5,10 +5,10 @@ from functools import partial
 from typing import Final
 
 from helios_desktop.core.alerts.mutes import Mutes
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
 from helios_desktop.qt.status.header import RECORDER_NOT_MUTED, Header
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.banner import Banner
 from helios_protocol.timestamps import NS, EpochNs
 

@@ -32,15 +32,15 @@ from helios_desktop.qt.graphs.time_range import RangeMenu
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
-from helios_desktop.qt.pacer import Pacer
+from helios_desktop.qt.navigation_state import NavigationState
+from helios_desktop.qt.refresh_throttle import RefreshThrottle
 from helios_desktop.qt.status.header import Header
 from helios_desktop.qt.status.node_cards import NodeCards
-from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
+from helios_desktop.qt.style.dimensions import MARGIN, WIDE_PX, dimensions_for
 from helios_desktop.qt.timeline.panel import TimelinePanel
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.viewpoint import Viewpoint
-from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.incident_controller import IncidentController
@@ -115,16 +115,16 @@ class Panels(QWidget):
         self._connect_signals()
         self._incidents = IncidentController(view, self.side, self.charts)
 
-    def add_to_pacer(self, pacer: Pacer) -> None:
-        """Make `pacer` refresh the header, the banner and the panels of this page. Call it once."""
-        pacer.add(self, self._incidents.refresh)
+    def add_to_throttle(self, throttle: RefreshThrottle) -> None:
+        """Make `throttle` refresh the header, the banner and the panels of this page. Call it once."""
+        throttle.add(self, self._incidents.refresh)
         # The banner must also be refreshed while it is hidden, so it depends on the visibility of the header.
-        pacer.add(self.header, self.header.refresh)
-        pacer.add(self.header, self.banner.refresh)
-        pacer.add(self.demo.leader, self.demo.refresh_leader)
+        throttle.add(self.header, self.header.refresh)
+        throttle.add(self.header, self.banner.refresh)
+        throttle.add(self.demo.leader, self.demo.refresh_leader)
         for panel in (self.nodes, self.charts, self.timeline):
-            pacer.add(self._main, panel.refresh)
-        pacer.add(self.side, self.side.refresh)
+            throttle.add(self._main, panel.refresh)
+        throttle.add(self.side, self.side.refresh)
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions of the timeline and the graphs."""
@@ -278,8 +278,8 @@ class Panels(QWidget):
             self.splitter.insertWidget(0, self._graphs_pane)
             self._lists.setDirection(QBoxLayout.Direction.LeftToRight)
 
-    def _follow_enlarged(self, before: Viewpoint) -> None:
-        is_enlarged = self._view.viewpoint.is_timeline_enlarged
+    def _follow_enlarged(self, before: NavigationState) -> None:
+        is_enlarged = self._view.nav_state.is_timeline_enlarged
         if is_enlarged != before.is_timeline_enlarged:
             self._graphs_pane.setHidden(is_enlarged)
             self.splitter.refresh()  # the handle needs its room before the rest is shared
@@ -303,7 +303,7 @@ class Panels(QWidget):
 
     def _share_height(self) -> None:
         width = self.window().width()
-        measures = measures_for(width)
+        dimensions = dimensions_for(width)
         self.side.fit_to_window(width)
         is_wide = width >= WIDE_PX
         self._arrange(is_wide=is_wide)
@@ -328,15 +328,15 @@ class Panels(QWidget):
             # A notice takes its room from the last rows of the timeline, so that it moves nothing.
             notice_px = self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
             full_height = height + notice_px
-            room_px = lanes_room(round(share * full_height)) if was_dragged else lanes_room(full_height, measures)
+            room_px = lanes_room(round(share * full_height)) if was_dragged else lanes_room(full_height, dimensions)
             self.charts.lanes_room_px = room_px
             lanes_px = self.charts.lanes_px
 
-            graph_heights = default_heights(full_height - lanes_px, graph_count, measures)
+            graph_heights = default_heights(full_height - lanes_px, graph_count, dimensions)
             if was_dragged:
                 top_px = max(round(share * full_height), lanes_px + graphs_px(0, 0))
             else:
-                top_px = lanes_px + default_graphs_px(full_height - lanes_px, measures)
+                top_px = lanes_px + default_graphs_px(full_height - lanes_px, dimensions)
 
             max_top_px = height - _MIN_PANE_PX
             if was_dragged or top_px > max_top_px:
@@ -351,7 +351,7 @@ class Panels(QWidget):
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
         has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
         has_room = self._is_wide or self.side.isHidden()
-        shows_graphs = not self._view.viewpoint.is_timeline_enlarged
+        shows_graphs = not self._view.nav_state.is_timeline_enlarged
         list_px = graph_list_width(width) if shows_graphs and has_room and has_metrics else 0
 
         self.graph_list.pane.setVisible(list_px > 0)
@@ -404,7 +404,7 @@ class Panels(QWidget):
             view.time_changed.connect(part.refresh)
         view.leaving_cluster.connect(self._leave_cluster)
         view.source_changed.connect(self.timeline.show_source)
-        view.navigator.viewpoint_changed.connect(self._follow_enlarged)
+        view.navigator.navigation_changed.connect(self._follow_enlarged)
 
         self.side.installEventFilter(self)
         self.splitter.installEventFilter(self)
@@ -419,7 +419,7 @@ class Panels(QWidget):
 
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
         for signal in (
-            view.navigator.viewpoint_changed,
+            view.navigator.navigation_changed,
             self.charts.range.length_changed,
             self.charts.updated,
             view.appearance_changed,

@@ -8,8 +8,8 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text
 from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, Incident
-from helios_desktop.core.model.sentences import as_sentence, capitalized, names_text
-from helios_desktop.core.timeline.hindsight import doubts
+from helios_desktop.core.model.text_utils import as_sentence, capitalized, names_text
+from helios_desktop.core.timeline.historical_health import doubts
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.timeline.loader import Page
 from helios_desktop.qt.widgets.heading import Headline

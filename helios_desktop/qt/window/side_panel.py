@@ -7,13 +7,13 @@ from PySide6.QtGui import QFont, QHideEvent
 from PySide6.QtWidgets import QApplication, QFrame, QSplitter, QStackedWidget, QWidget
 
 from helios_desktop.qt.inspector.details_page import DetailsPage
+from helios_desktop.qt.navigation_state import NavigationState, SidePage
 from helios_desktop.qt.navigator import Navigator
-from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
+from helios_desktop.qt.style.dimensions import MARGIN, dimensions_for, scaled
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.viewpoint import SidePage, Viewpoint
-from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
+from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.window.demo_panel import DemoPanel
 
 Page = DetailsPage | DemoPanel
@@ -48,20 +48,20 @@ class SidePanel(QFrame):
         self._stack = QStackedWidget()
         self.splitter = QSplitter(handleWidth=1, childrenCollapsible=False)
         self._build()
-        navigator.viewpoint_changed.connect(self._follow)
+        navigator.navigation_changed.connect(self._follow)
         self.hide()
 
     def add(self, key: SidePage, page: Page) -> None:
-        """Add a page under its key in `Viewpoint.page`."""
+        """Add a page under its key in `NavigationState.page`."""
         self._pages[key] = page
         self._stack.addWidget(page)
 
     def is_open(self, key: SidePage) -> bool:
         """Return whether the panel is open and shows the page that was added under `key`."""
-        return self._navigator.viewpoint.page == key
+        return self._navigator.nav_state.page == key
 
-    def _follow(self, before: Viewpoint) -> None:
-        key = self._navigator.viewpoint.page
+    def _follow(self, before: NavigationState) -> None:
+        key = self._navigator.nav_state.page
         if key is None:
             focused = QApplication.focusWidget()
             self.hide()
@@ -79,14 +79,14 @@ class SidePanel(QFrame):
         if not self.isHidden() and isinstance(page, Page):
             page.refresh()
             show_text(self.title, page.title)
-            self.title.setFont(ui_font(measures_for(self.window().width()).title, QFont.Weight.DemiBold))
+            self.title.setFont(ui_font(dimensions_for(self.window().width()).title, QFont.Weight.DemiBold))
 
     def fit_to_window(self, width: int) -> None:
         """Give the panel the width that the user selected, as far as a window of `width` pixels has room."""
         most = min(width - _BESIDE_PX, round(width * _MAX_SHARE))
         self._beside.setHidden(most < MIN_PX and not self.isHidden())
         self.setMaximumWidth(width if most < MIN_PX else most)
-        default = min(measures_for(width).inspector, max(width // 3, self.minimumSizeHint().width()))
+        default = min(dimensions_for(width).inspector, max(width // 3, self.minimumSizeHint().width()))
         chosen = int(str(self._settings.value(_SETTING, default, int)))
         wanted = scaled(MIN_PX) if isinstance(self._stack.currentWidget(), DemoPanel) else chosen
         own = max(MIN_PX, min(wanted, most))

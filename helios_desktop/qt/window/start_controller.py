@@ -18,15 +18,15 @@ from helios_desktop.core.monitor.fleet import find_saved
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.sources.registry import member_source
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.qt.clusters.saved_clusters import add_recording
+from helios_desktop.qt.app_interface import AppInterface
+from helios_desktop.qt.clusters.start_page_rows import add_recording
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.help_dialogs import GUIDE, TUTORIAL, open_docs
 from helios_desktop.qt.connect.connect_controller import ConnectController
-from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.pages import File
 from helios_desktop.qt.playback.playback_controller import PlaybackController
 from helios_desktop.qt.settings.settings_controller import SettingsController
-from helios_desktop.qt.shown import File
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.start_page import StartPage
 from helios_system.tasks import Tasks
 
@@ -100,9 +100,7 @@ class StartController:
     def refresh(self) -> None:
         """Tell the start page about clusters that are still opening."""
         self.page.set_cluster_opening(is_opening=not all(cluster.is_ready.is_set() for cluster in self._host.opened))
-        self.page.show_demo_starting(
-            "simulating", is_true=any(cluster.is_running_past for cluster in self._host.opened)
-        )
+        self.page.show_demo_starting("simulating", is_true=any(cluster.is_seeding for cluster in self._host.opened))
 
     def _list_source(self) -> None:
         shown = self._view.navigator.shown

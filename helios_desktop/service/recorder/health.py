@@ -55,7 +55,7 @@ class RecorderHealth(GatewayHealth):
 
     def metrics(self) -> Iterable["Metric"]:
         """Return the Prometheus gauges about each cluster's health and checks; see `verdict_metrics`."""
-        from helios_desktop.service.recorder.verdicts import verdict_metrics  # noqa: PLC0415 - slow, and rarely needed
+        from helios_desktop.service.recorder.health_metrics import verdict_metrics  # noqa: PLC0415 - slow, and rarely needed
 
         return verdict_metrics({name: cluster.readiness() for name, cluster in self._clusters.items()})
 

@@ -4,7 +4,7 @@ import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from typing import Final
 
-from helios_desktop.core.system.lookups import isolate_lookups
+from helios_desktop.core.system.dns import isolate_lookups
 
 MAX_THREADS: Final = 64
 """These threads work on files. A few long requests for history would occupy asyncio's default, 6 on two cores."""

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts.alerting import ClusterAlerting, notifying
 from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.cluster.history.series_store import split_samples
-from helios_desktop.core.cluster.ingest.present_values import present_latency
+from helios_desktop.core.cluster.ingest.staleness import present_latency
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, is_state_old, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.setting_reader import ConfigProblem
@@ -27,30 +27,30 @@ from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.message_summaries import message_summary
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.monitor.journaling import watch
 from helios_desktop.core.monitor.member_sessions import internal_error
 from helios_desktop.core.monitor.monitor import RECENT_NS, Monitor
-from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint, fold_version_of
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 from helios_desktop.service.overview import Overview, OverviewStream
-from helios_desktop.service.recorder.checks import (
+from helios_desktop.service.recorder.overload import SLOWED
+from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
+from helios_desktop.service.recorder.readiness_checks import (
     STARTING,
     slowdown_of,
     why_not_delivering,
     why_not_observing,
     why_not_recording,
 )
-from helios_desktop.service.recorder.documented_messages import leader_change, measured_latency, measured_snapshot
-from helios_desktop.service.recorder.overload import SLOWED
-from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
+from helios_desktop.service.recorder.synthetic_messages import leader_change, measured_latency, measured_snapshot
 from helios_gateway.backend import (
     MAIN_NODE,
-    Extras,
+    BackendExtensions,
     Interruption,
     MainNode,
     NodeEvent,
@@ -152,7 +152,9 @@ class ObservedCluster:
         self._config = config
         self._overview = Overview(config.name, config.environment)
         self._observations = _ObservationStream(self.checkpoint)
-        self.extras = Extras((OverviewStream(self.overview), self._observations), self.write_recording, infers=True)
+        self.extras = BackendExtensions(
+            (OverviewStream(self.overview), self._observations), self.write_recording, infers=True
+        )
 
         self._settings = settings
         self.alert_settings = AlertSettings()

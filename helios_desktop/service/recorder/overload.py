@@ -8,7 +8,7 @@ from statistics import mean, median_low
 from typing import Final
 
 from helios_desktop.core.model.observation import MAX_SLOWDOWN
-from helios_desktop.core.sources.pace import CALM_LEVELS, MAX_LEVEL, Throttle
+from helios_desktop.core.sources.poll_rate import MAX_LEVEL, STABLE_LEVELS, Throttle
 
 _PERIOD_S: Final = 0.13
 """The period is no divisor of a second, so that the samples do not always meet the same polls."""
@@ -109,9 +109,9 @@ class Overload:
         # after a failed attempt, free CPU time proves nothing: other programs may be what limits this one.
         is_quick = has_room and self._hold_s == _FIRST_HOLD_S
         if level and (is_quick or self._now_s >= self._held_until_s):
-            self.throttle.level -= 2 * _STEP if is_quick and level > CALM_LEVELS else _STEP
+            self.throttle.level -= 2 * _STEP if is_quick and level > STABLE_LEVELS else _STEP
             self._lowered_s = self._now_s
             # Clusters in trouble are usually few, and get their pace back quickly.
-            self._held_until_s = self._now_s + (0 if level > CALM_LEVELS else _STEP_DOWN_S)
+            self._held_until_s = self._now_s + (0 if level > STABLE_LEVELS else _STEP_DOWN_S)
         # The last step is an attempt, too. So the problem ends only when that has worked.
         self.problem = SLOWED if level or self._now_s - self._lowered_s < _FIRST_HOLD_S else ""

@@ -24,8 +24,8 @@ from helios_gateway.accounts.accounts import (
     check_username,
     is_too_long,
 )
-from helios_system.portable import IS_WINDOWS, sqlite_uri
-from helios_system.root import check_opened, give_to_owner_of, is_trusted, resolve_output
+from helios_system.compat import IS_WINDOWS, sqlite_uri
+from helios_system.root_safety import check_opened, give_to_owner_of, is_trusted, resolve_output
 
 _APPLICATION_ID: Final = 0x48_4C_41_43
 """This distinguishes the file from other SQLite files."""

@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from helios_gateway.accounts.accounts import Account, AccountRole, Accounts, LoginFailure
 from helios_gateway.metrics.counters import Metrics
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_system.setting_info import PositiveInt, setting_info
 
 MAX_CLOCK_SKEW_S: Final = 5.0
@@ -180,7 +180,7 @@ class AuthService:
         """Register `listener` to be called with the IDs (`sid`) of the revoked login sessions at each revocation."""
         self._listeners.append(listener)
 
-    async def log_in(self, username: str, password: str) -> LoginAnswer | LoginFailure:
+    async def log_in(self, username: str, password: str) -> LoginResponse | LoginFailure:
         """Check a password, and start a session.
 
         At `max_sessions`, the user with the most sessions loses the session that was refreshed longest ago.
@@ -196,7 +196,7 @@ class AuthService:
         self._make_room()
         return self._issue(secrets.token_hex(16), _LoginSession(account))
 
-    def refresh(self, refresh_token: str) -> LoginAnswer | None:
+    def refresh(self, refresh_token: str) -> LoginResponse | None:
         """Exchange a refresh token for a new access token and a new refresh token.
 
         Returns:
@@ -305,7 +305,7 @@ class AuthService:
             # Older versions of PyJWT raise RecursionError if the header is nested too deeply.
             return None
 
-    def _issue(self, sid: str, session: _LoginSession) -> LoginAnswer:
+    def _issue(self, sid: str, session: _LoginSession) -> LoginResponse:
         now_s = self._now_s()
         issued_at_s = int(now_s)
         session.expires_at_s = issued_at_s + self._lifetimes.life_s
@@ -325,7 +325,7 @@ class AuthService:
 
         key = self._keys.current()
         token = jwt.encode(claims, key.secret, algorithm=_ALGORITHM, headers={"kid": key.kid})
-        return LoginAnswer(
+        return LoginResponse(
             token, expires_in=self._lifetimes.life_s, refresh_token=self._refresh_token(sid, session.refresh_count)
         )
 

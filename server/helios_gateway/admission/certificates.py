@@ -7,8 +7,8 @@ import ssl
 from pathlib import Path
 from typing import Any, Final
 
-from helios_system.portable import IS_WINDOWS
-from helios_system.root import user_id
+from helios_system.compat import IS_WINDOWS
+from helios_system.root_safety import user_id
 
 _CHECK_INTERVAL_S: Final = 1.0
 _log = logging.getLogger(__name__)

@@ -20,11 +20,11 @@ from helios_gateway.admission.addresses import MAX_PORT, rate_key
 from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S, HttpConnection, drop_tracebacks
 from helios_gateway.admission.limits import Limits, SocketQuota
 from helios_gateway.admission.login_throttle import LoginThrottle
-from helios_gateway.admission.rates import Rate, RateLimiter
+from helios_gateway.admission.rate_limit import Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.admission.slots import Slot, SlotTable
 from helios_gateway.metrics.counters import Metrics
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from helios_system.sockets import accept
 from helios_system.tasks import Tasks, keep_running
 

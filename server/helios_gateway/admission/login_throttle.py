@@ -13,9 +13,9 @@ from helios_gateway.accounts.accounts import MAX_USERNAME_LENGTH, Accounts, Logi
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.addresses import rate_key
 from helios_gateway.admission.limits import Limits
-from helios_gateway.admission.rates import BackoffPolicy, FailureBackoff, Rate, RateLimiter
+from helios_gateway.admission.rate_limit import BackoffPolicy, FailureBackoff, Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 
 _MAX_CONCURRENT_LOGINS: Final = 2
 """This equals the number of hashing threads, so that a queued attempt is checked against earlier results."""
@@ -79,8 +79,8 @@ class LoginThrottle:
             self._add_known(username, address)
 
     async def attempt(
-        self, username: str, address: str, log_in: Callable[[], Awaitable[LoginAnswer | LoginFailure]]
-    ) -> LoginAnswer | LoginFailure | web.Response:
+        self, username: str, address: str, log_in: Callable[[], Awaitable[LoginResponse | LoginFailure]]
+    ) -> LoginResponse | LoginFailure | web.Response:
         """Wait for this client's turn, try its login, and count the outcome.
 
         Args:
@@ -122,7 +122,7 @@ class LoginThrottle:
         finally:
             queue.semaphore.release()
 
-        if isinstance(response, LoginAnswer):
+        if isinstance(response, LoginResponse):
             await self._save_address(name, address)
         return response
 
@@ -155,7 +155,7 @@ class LoginThrottle:
             for username, address in await asyncio.to_thread(self._accounts.logins):
                 self._add_known(username, address)
 
-    def _count(self, name: str, address: str, response: LoginAnswer | LoginFailure) -> None:
+    def _count(self, name: str, address: str, response: LoginResponse | LoginFailure) -> None:
         now_s = self._now_s()
         match response:
             case LoginFailure.BUSY:

@@ -7,8 +7,8 @@ import stat
 from pathlib import Path
 from typing import Final
 
-from helios_system.portable import IS_WINDOWS
-from helios_system.root import open_secret
+from helios_system.compat import IS_WINDOWS
+from helios_system.root_safety import open_secret
 
 CREDENTIAL: Final = "metrics-token"
 """The name cannot be `metrics.token`, which is the credential of a cluster with the id `metrics`."""

@@ -24,8 +24,8 @@ from helios_protocol.endpoints import (
     MAX_RECORDING_NS,
     RECORDING_PATH,
     REFRESH_PATH,
-    LoginAnswer,
     LoginRequest,
+    LoginResponse,
     RefreshRequest,
     RestCall,
 )
@@ -85,7 +85,7 @@ class LoginRoutes:
         if isinstance(credentials, web.Response):
             return credentials
 
-        async def check_password() -> LoginAnswer | LoginFailure:
+        async def check_password() -> LoginResponse | LoginFailure:
             # Only a few checks run at once. Queued logins stay evictable, or they could occupy every connection.
             http_protocol.protect_from_eviction(request)
             return await self._auth.log_in(credentials.username, credentials.password)
@@ -99,7 +99,7 @@ class LoginRoutes:
                 return http_protocol.retry_later(503, "The accounts are temporarily unavailable", 1.0)
             case LoginFailure():
                 return http_protocol.text(401, "Invalid credentials")
-            case LoginAnswer():
+            case LoginResponse():
                 return http_protocol.json(response)
 
     async def _refresh(self, request: web.Request) -> web.StreamResponse:

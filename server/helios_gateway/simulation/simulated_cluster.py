@@ -8,7 +8,7 @@ from typing import Any, Final, assert_never
 
 from helios_gateway.backend import (
     NO_STATUS,
-    Extras,
+    BackendExtensions,
     NodeEvent,
     NodeRemoved,
     NodeStarted,
@@ -145,7 +145,7 @@ class SimulatedCluster:
     """
 
     is_simulated = True
-    extras = Extras()
+    extras = BackendExtensions()
 
     def __init__(
         self,

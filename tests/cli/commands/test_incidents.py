@@ -17,16 +17,16 @@ from helios_desktop.cli.file_arguments import judged_recording
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.recordings.time_arguments import BeforeEnd
+from helios_desktop.core.recordings.time_parser import BeforeEnd
 from helios_desktop.core.system.files import WriterLock
-from tests.support.fold_driver import NS, STOPPED, FoldDriver, three_live
 from tests.support.journals import write_journal
+from tests.support.reducer_driver import NS, STOPPED, ReducerDriver, three_live
 from tests.support.scripted_monitor import monitor_of
 
 pytestmark = pytest.mark.slow
 
 
-def run(driver: FoldDriver, seconds: int, *stopped: str) -> None:
+def run(driver: ReducerDriver, seconds: int, *stopped: str) -> None:
     """Let time pass. The leader reports every 5 s when each member last responded."""
     for node in stopped:
         driver.frame(node, "error", STOPPED)
@@ -70,7 +70,7 @@ async def test_unresolved_only_in_current_run(
     path = tmp_path / "a.helios"
     write_journal(path, observations)
     if has_later_run:
-        driver = FoldDriver()
+        driver = ReducerDriver()
         driver.now_ns = observations[-1].received_ns + 60 * NS
         driver.wait(2)
         write_journal(path, driver.observations)

@@ -13,8 +13,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_protocol.timestamps import NS
 from tests.support.command_line import run
-from tests.support.guide_server import message_text
 from tests.support.scripted_monitor import START_NS, OutputStream, monitor_of, phase
+from tests.support.spec_server import message_text
 from tests.support.waiting import DEADLINE_S
 
 NODES = ("node1", "node2", "node3")

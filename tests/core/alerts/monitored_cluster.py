@@ -16,13 +16,13 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.support.fold_driver import STOPPED, THREE, FoldDriver
+from tests.support.reducer_driver import STOPPED, THREE, ReducerDriver
 
 DAY = datetime.fromisoformat("2026-12-18T12:00:00+00:00")
 NIGHT = datetime.fromisoformat("2026-12-18T23:00:00+00:00")
 
 
-class ClusterWithMonitor(FoldDriver):
+class ClusterWithMonitor(ReducerDriver):
     """A cluster with a monitor, whose three gateways report every 5 s, and its alerts."""
 
     def __init__(self, settings: AlertSettings, path: Path | None = None) -> None:

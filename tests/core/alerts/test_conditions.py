@@ -14,8 +14,8 @@ from helios_desktop.core.model.health import ClusterHealth, Health, Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.times import TimeBounds
 from tests.support.examples import examples
-from tests.support.fold_driver import NS, STOPPED, three_live
 from tests.support.incidents import incident_of
+from tests.support.reducer_driver import NS, STOPPED, three_live
 
 START_NS = 1_800_000_000 * NS
 

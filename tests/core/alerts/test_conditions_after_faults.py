@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.report import Role
 from tests.support.examples import examples
-from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer, real_data, types
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, latency, peer, real_data, types
 
 pytestmark = pytest.mark.slow
 
@@ -28,7 +28,7 @@ class FaultyCluster:
     """
 
     def __init__(self, seed: int, *, is_go_gateway: bool, received: tuple[str, ...] = THREE) -> None:
-        self.driver = FoldDriver()
+        self.driver = ReducerDriver()
         self.alerts = Alerts()
         self.term = 1
         self.commit = 100

@@ -7,10 +7,10 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import Topic
-from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, three_live
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_live
 
 
-def found(driver: FoldDriver) -> dict[str, Condition]:
+def found(driver: ReducerDriver) -> dict[str, Condition]:
     return {condition.kind: condition for condition in find_conditions(driver.state).conditions}
 
 
@@ -120,7 +120,7 @@ def test_split_brain_is_a_critical_incident() -> None:
 
 
 def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
-    driver = FoldDriver(*(f"{node}:8443" for node in THREE))
+    driver = ReducerDriver(*(f"{node}:8443" for node in THREE))
     for node in THREE:
         driver.real_status(f"{node}:8443", "Leader" if node == "node1" else "Follower", node=node)
     driver.phase("node3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)

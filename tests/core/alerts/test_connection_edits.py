@@ -31,7 +31,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
-from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
+from tests.support.spec_server import PASSWORD, USERNAME, SpecServer, spec_server
 from tests.support.virtual_time import VirtualTimeLoop
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="virtual time needs synchronous loopback delivery")
@@ -50,7 +50,7 @@ class Site:
     """A monitored cluster of three nodes, which commits as long as it has a quorum."""
 
     def __init__(self) -> None:
-        self.servers: dict[str, GuideServer] = {}
+        self.servers: dict[str, SpecServer] = {}
         self.monitors: list[Monitor] = []
         self.alerts: list[dict[str, Any]] = []
         self.fleet = Fleet(self._watch, Mock())
@@ -58,7 +58,7 @@ class Site:
     async def start(self, stack: AsyncExitStack) -> None:
         """Start the servers, the webhook and the monitor, and wait until the cluster is healthy."""
         for node in NODES:
-            server = await stack.enter_async_context(guide_server(self._proxy(node)))
+            server = await stack.enter_async_context(spec_server(self._proxy(node)))
             state = "Leader" if node == "node1" else "Follower"
             server.status |= {"node_id": node, "state": state, "peers": [peer for peer in NODES if peer != node]}
             self.servers[node] = server

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.alerts.mutes import Mutes
-from helios_desktop.core.monitor.histories import ClusterKey, parse_key
+from helios_desktop.core.monitor.journal_lookup import ClusterKey, parse_key
 
 SAVED = parse_key(["http://a:1"], "prod")
 UNSAVED = parse_key(["http://b:1", "http://c:1"])

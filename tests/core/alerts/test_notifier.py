@@ -23,7 +23,7 @@ from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_system.tasks import in_background
 from tests.core.alerts.monitored_cluster import DAY, NIGHT, ClusterWithMonitor
 from tests.core.alerts.receivers import KEY, Chat, chat, environment, python
-from tests.support.fold_driver import NS
+from tests.support.reducer_driver import NS
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow

@@ -11,12 +11,12 @@ from typing import NamedTuple, cast
 import msgspec
 import pytest
 
-from helios_desktop.core.alerts.alert import Condition, Trouble
+from helios_desktop.core.alerts.alert import AlertProblem, Condition
 from helios_desktop.core.alerts.channels import AlertChannel, Notification
 from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, check_alerts, find_conditions
 from helios_desktop.core.alerts.notification_log import NotificationLog, with_delivery
 from helios_desktop.core.alerts.notifier import STANDBY_CHECKS, Notifier
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
@@ -47,7 +47,7 @@ def healthy() -> Monitor:
 
 def view(*troubles: str, text: str = "Trouble.", occurrence: int = 1) -> View:
     """Return an incident with these troubles, or calm. The state is healthy, so it protects no alert from its end."""
-    names = frozenset(Trouble(name, occurrence) for name in troubles)
+    names = frozenset(AlertProblem(name, occurrence) for name in troubles)
     condition = Condition("incident", "health", text, Severity.WARNING, due=names, named=names)
     return View(healthy().state, ConditionReport((condition,) if troubles else ()))
 
@@ -292,7 +292,7 @@ def test_log_of_version_0_3_0_is_continued() -> None:
 def views_of(observations: Sequence[Observation]) -> Iterator[View]:
     state = ClusterState()
     for observation in observations:
-        state, events = fold(state, observation)
+        state, events = apply_observation(state, observation)
         if observation.kind is Kind.TICK:
             yield View(state, find_conditions(state, events))
 

@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from helios_desktop.core.cluster.checkpoint import store
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Observation
 from tests.core.cluster.captures import CAPTURES, seen
@@ -32,7 +32,7 @@ def real(source: str) -> tuple[list[Observation], ClusterState, list[Observation
     state = ClusterState(now_ns=observations[0].received_ns)
     count = 0
     while count < len(observations) - _FOLLOWING and not any(incident.clues for incident in state.open_incidents):
-        state, _events = fold(state, observations[count])
+        state, _events = apply_observation(state, observations[count])
         count += 1
     return observations[:count], state, observations[count : count + _FOLLOWING]
 

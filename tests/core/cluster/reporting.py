@@ -3,11 +3,11 @@
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, tick
-from tests.support.fold_driver import NS, THREE, FoldDriver, latency, peer
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, latency, peer
 
 
 def report(
-    driver: FoldDriver,
+    driver: ReducerDriver,
     leader: str = "node1",
     term: int = 1,
     *,
@@ -30,14 +30,14 @@ def report(
     return driver.state.health
 
 
-def watched(*gateways: str) -> FoldDriver:
+def watched(*gateways: str) -> ReducerDriver:
     """Return a healthy cluster, with a connection to these gateways."""
-    driver = FoldDriver(*gateways)
+    driver = ReducerDriver(*gateways)
     report(driver, reporting=gateways)
     return driver
 
 
-def viewed(driver: FoldDriver) -> ClusterState:
+def viewed(driver: ReducerDriver) -> ClusterState:
     """Return the state after a tick at the present time, so that the view has all reports."""
     driver.see(tick(driver.now_ns))
     return driver.state

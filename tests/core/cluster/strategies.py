@@ -4,9 +4,9 @@ import json
 
 from hypothesis import strategies as st
 
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.sampling import add_samples
 from helios_desktop.core.cluster.history.series_store import SeriesStore
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (
@@ -21,7 +21,7 @@ from helios_desktop.core.model.observation import (
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import Topic
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
-from tests.support.fold_driver import NS
+from tests.support.reducer_driver import NS
 
 MEMBERS = ("node1", "node2", "node3", "node4")
 names = st.sampled_from([*MEMBERS, "", "gateway:1"])
@@ -126,7 +126,7 @@ def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
     events: list[Event] = []
     for observation in recording:
         before = state
-        state, more = fold(before, observation)
+        state, more = apply_observation(before, observation)
         add_samples(book, before, state, observation)
         events += more
         if observation.kind is Kind.FRAME:

@@ -13,7 +13,6 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.sampling import add_samples
 from helios_desktop.core.cluster.history.series import Series, SeriesKey
 from helios_desktop.core.cluster.history.series_store import (
@@ -25,13 +24,14 @@ from helios_desktop.core.cluster.history.series_store import (
     versions,
     with_leading_gap,
 )
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from tests.core.cluster.captures import BEGIN_NS, CAPTURES, seen
 from tests.core.journal.life import without_completed
 from tests.support.examples import examples
 from tests.support.files import FIXTURES
-from tests.support.fold_driver import three_live
+from tests.support.reducer_driver import three_live
 
 
 def reported(events: tuple[Event, ...]) -> list[Event]:
@@ -43,8 +43,8 @@ def reported(events: tuple[Event, ...]) -> list[Event]:
 def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
     state = again = ClusterState(now_ns=BEGIN_NS)
     for number, observation in enumerate(seen(capture)):
-        state, events = fold(state, observation)
-        again, events_again = fold(again, observation)
+        state, events = apply_observation(state, observation)
+        again, events_again = apply_observation(again, observation)
         assert reported(events_again) == reported(events)
         if number % 3 == 0:
             again = restore(store(again))
@@ -60,7 +60,7 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
     kept = versions(book)
     for number, observation in enumerate(seen(capture)):
         before = state
-        state, _ = fold(before, observation)
+        state, _ = apply_observation(before, observation)
         add_samples(book, before, state, observation)
         if number % 4 == 0:
             parts.append(new_samples(book, kept))

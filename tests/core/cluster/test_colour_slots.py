@@ -3,15 +3,15 @@
 import json
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, restore, store
-from helios_desktop.core.cluster.continuation import first_tick, last_seen_in
-from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
+from helios_desktop.core.cluster.checkpoint_recovery import restore_foreign
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED
+from helios_desktop.core.cluster.offline_changes import first_tick, last_seen_in
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
-from tests.support.fold_driver import FoldDriver
+from tests.support.reducer_driver import ReducerDriver
 
 
-def report_peers(driver: FoldDriver, *peers: str) -> dict[str, MemberColour]:
+def report_peers(driver: ReducerDriver, *peers: str) -> dict[str, MemberColour]:
     """Let the leader list its peers, and return the members' colours."""
     status = {"node_id": "node2", "state": "Leader", "leader": "node2", "term": 5, "commit_index": 9, "last_applied": 9}
     driver.frame("a", "status", status | {"peers": list(peers)})
@@ -20,16 +20,16 @@ def report_peers(driver: FoldDriver, *peers: str) -> dict[str, MemberColour]:
     return {node: colours[node] for node in ("node2", *peers)}
 
 
-def restart(driver: FoldDriver) -> FoldDriver:
+def restart(driver: ReducerDriver) -> ReducerDriver:
     seen = last_seen_in(restore(store(driver.state)))
     assert seen is not None
-    new_driver = FoldDriver("a")
+    new_driver = ReducerDriver("a")
     new_driver.see(first_tick(new_driver.state.now_ns, seen))
     return new_driver
 
 
 def test_colours_survive_changes_and_restarts() -> None:
-    driver = FoldDriver("a")
+    driver = ReducerDriver("a")
     original = report_peers(driver, "node1", "node3")
     extended = report_peers(driver, "node0", "node1", "node3")
     assert original.items() < extended.items()
@@ -42,7 +42,7 @@ def test_colours_survive_changes_and_restarts() -> None:
 
 
 def test_replacements_get_distinct_colours() -> None:
-    driver = FoldDriver("a")
+    driver = ReducerDriver("a")
     original = report_peers(driver, "node3")
     for number in range(2 * MAX_REMOVED):
         colours = report_peers(driver, "node3", f"added{number}")
@@ -52,7 +52,7 @@ def test_replacements_get_distinct_colours() -> None:
 
 
 def test_old_checkpoint_assigns_by_name() -> None:
-    driver = FoldDriver("a")
+    driver = ReducerDriver("a")
     report_peers(driver, "node3", "node1")
     fields = json.loads(decompress(store(driver.state), MAX_STATE_BYTES))
     del fields["colour_slots"]

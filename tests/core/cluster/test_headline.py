@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Diagnosis, Phase, connection_observation
 from helios_protocol.timestamps import NS
-from tests.support.fold_driver import THREE, FoldDriver, three_live
+from tests.support.reducer_driver import THREE, ReducerDriver, three_live
 
 
 def test_one_slow_link_explains_why_no_status_is_current() -> None:
@@ -29,7 +29,7 @@ def test_silent_majority_is_counted_once_and_hides_no_other_problem() -> None:
 
 
 def test_gateway_whose_login_was_once_refused_does_not_respond_when_it_falls_silent() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     driver.phase("node3", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     driver.live(*THREE)
     for period in range(6):
@@ -66,10 +66,10 @@ def test_forwarded_port_that_has_ended_blames_no_member() -> None:
     assert not driver.state.open_incidents
 
 
-def with_silent_nodes(size: int, watched: int, silent: int, *, is_busy: bool = True) -> FoldDriver:
+def with_silent_nodes(size: int, watched: int, silent: int, *, is_busy: bool = True) -> ReducerDriver:
     """Return a cluster whose first nodes are watched. The last of those are not responding."""
     members = tuple(f"node{number}" for number in range(1, size + 1))
-    driver = FoldDriver(*members[:watched])
+    driver = ReducerDriver(*members[:watched])
     for period in range(7):
         driver.wait(5)
         responding = watched if period < 2 else watched - silent

@@ -8,19 +8,19 @@ from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.model.event_types import OTHER_CLUSTER
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.fold_driver import THREE, FoldDriver
+from tests.support.reducer_driver import THREE, ReducerDriver
 from tests.support.timelines import followed, rows_of
 
 STAGE = ("stage1", "stage2", "stage3", "stage4", "stage5")
 
 
-def report(driver: FoldDriver, gateway: str, node: str, members: tuple[str, ...], **envelope: object) -> None:
+def report(driver: ReducerDriver, gateway: str, node: str, members: tuple[str, ...], **envelope: object) -> None:
     role = {"node_id": node, "state": "Leader" if node == members[0] else "Follower", "leader": members[0], "term": 5}
     peers = [other for other in members if other != node]
     driver.frame(gateway, "status", role | {"commit_index": 9, "last_applied": 9, "peers": peers}, **envelope)
 
 
-def doubts(driver: FoldDriver) -> list[str]:
+def doubts(driver: ReducerDriver) -> list[str]:
     return [event.type for event in driver.events if event.type in OTHER_CLUSTER]
 
 
@@ -28,7 +28,7 @@ def doubts(driver: FoldDriver) -> list[str]:
 @pytest.mark.parametrize("stray", [("default1",), STAGE])
 @pytest.mark.parametrize("order", ["".join(order) for order in permutations("abc")])
 def test_largest_group_is_the_cluster_whoever_responds_first(order: str, stray: tuple[str, ...]) -> None:
-    driver = FoldDriver(*order)
+    driver = ReducerDriver(*order)
     servers = {"a": ("node1", THREE), "b": ("node2", THREE), "c": (stray[0], stray)}
     for _period in range(4):
         for gateway in order:
@@ -45,7 +45,7 @@ def test_largest_group_is_the_cluster_whoever_responds_first(order: str, stray: 
 
 
 def test_stray_gateway_does_not_take_the_place_of_a_cluster_that_is_down() -> None:
-    driver = FoldDriver(*"abc")
+    driver = ReducerDriver(*"abc")
     for gateway, node in zip("ab", THREE, strict=False):
         report(driver, gateway, node, THREE)
         driver.phase(gateway, Phase.BACKOFF, Cause.REFUSED, 1)
@@ -57,7 +57,7 @@ def test_stray_gateway_does_not_take_the_place_of_a_cluster_that_is_down() -> No
 
 
 def test_repaired_gateway_belongs_to_the_cluster_again_also_without_peers() -> None:
-    driver = FoldDriver(*"abc")
+    driver = ReducerDriver(*"abc")
     for gateway, node, members in (("a", "node1", THREE), ("b", "node2", THREE), ("c", "default1", ("default1",))):
         report(driver, gateway, node, members)
     assert [name for name, observer in driver.state.observers.items() if observer.other_cluster] == ["c"]
@@ -67,14 +67,14 @@ def test_repaired_gateway_belongs_to_the_cluster_again_also_without_peers() -> N
 
 
 def test_missing_peers_prove_nothing() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     for node in THREE:
         driver.frame(node, "status", {"node_id": node, "state": "Follower", "term": 5, "leader": "node1"})
     assert not any(observer.other_cluster for observer in driver.state.observers.values())
 
 
 def test_tunnel_that_leads_to_other_members_has_one_row_and_no_election() -> None:
-    driver = FoldDriver(*"ab")
+    driver = ReducerDriver(*"ab")
     for members in (THREE, STAGE):
         for _period in range(4):
             for gateway, node in zip("ab", members, strict=False):
@@ -89,7 +89,7 @@ def test_tunnel_that_leads_to_other_members_has_one_row_and_no_election() -> Non
 
 @pytest.mark.parametrize("was_real", [False, True])
 def test_simulation_in_place_of_a_real_cluster_follows_a_row_and_raises_no_alert(*, was_real: bool) -> None:
-    driver = FoldDriver("a", "b", "c")
+    driver = ReducerDriver("a", "b", "c")
     for is_simulated in (not was_real, True):
         for _period in range(3):
             for gateway, node in zip("abc", THREE, strict=True):
@@ -107,7 +107,7 @@ def test_simulation_in_place_of_a_real_cluster_follows_a_row_and_raises_no_alert
 
 @pytest.mark.parametrize("message_type", ["error", "pong", ""])
 def test_simulation_has_its_row_whatever_its_first_message(message_type: str) -> None:
-    driver = FoldDriver("a")
+    driver = ReducerDriver("a")
     report(driver, "a", "node1", THREE)
     driver.frame("a", message_type, {"error": "Failed to retrieve cluster status"}, simulated=True)
     report(driver, "a", "node1", THREE, simulated=True)
@@ -117,7 +117,7 @@ def test_simulation_has_its_row_whatever_its_first_message(message_type: str) ->
 
 @pytest.mark.parametrize("message_type", ["error", "pong", ""])
 def test_simulation_does_not_join_real_nodes_of_the_same_names(message_type: str) -> None:
-    driver = FoldDriver(*"abc")
+    driver = ReducerDriver(*"abc")
     for gateway, node in zip("abc", THREE, strict=True):
         report(driver, gateway, node, THREE)
 
@@ -128,7 +128,7 @@ def test_simulation_does_not_join_real_nodes_of_the_same_names(message_type: str
 
 
 def test_real_cluster_raises_alerts_although_one_address_leads_to_a_simulation() -> None:
-    driver = FoldDriver(*"abc")
+    driver = ReducerDriver(*"abc")
     for _period in range(4):
         for gateway, node in zip("abc", THREE, strict=True):
             report(driver, gateway, node, THREE, simulated=gateway == "c")
@@ -139,7 +139,7 @@ def test_real_cluster_raises_alerts_although_one_address_leads_to_a_simulation()
 
 
 def test_two_stray_gateways_outnumber_the_cluster_only_if_they_belong_together() -> None:
-    driver = FoldDriver(*"abc")
+    driver = ReducerDriver(*"abc")
     for _period in range(2):
         report(driver, "a", "node1", THREE)
         report(driver, "b", "default1", ("default1",))
@@ -153,7 +153,7 @@ def test_two_stray_gateways_outnumber_the_cluster_only_if_they_belong_together()
 
 
 def test_stray_gateway_counts_for_the_cluster_that_it_reported_last() -> None:
-    driver = FoldDriver(*"abc")
+    driver = ReducerDriver(*"abc")
     report(driver, "a", "node1", THREE)
     driver.wait(5)
     report(driver, "b", "default1", ("default1",))
@@ -164,7 +164,7 @@ def test_stray_gateway_counts_for_the_cluster_that_it_reported_last() -> None:
 
 
 def test_gateway_that_was_closed_no_longer_decides_which_cluster_this_is() -> None:
-    driver = FoldDriver(*"ab")
+    driver = ReducerDriver(*"ab")
     report(driver, "a", "node1", THREE)
     driver.phase("a", Phase.CLOSED)
     report(driver, "b", "default1", ("default1",))
@@ -172,7 +172,7 @@ def test_gateway_that_was_closed_no_longer_decides_which_cluster_this_is() -> No
 
 
 def test_alerts_return_with_the_real_cluster_after_a_simulation() -> None:
-    driver = FoldDriver("a")
+    driver = ReducerDriver("a")
     driver.phase("down", Phase.BACKOFF, Cause.REFUSED, 1)
     for is_simulated in (False, True, False):
         for _period in range(4):

@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster import view
+from helios_desktop.core.cluster import evaluation
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, restore, store
-from helios_desktop.core.cluster.foreign_checkpoint import restore_checked
+from helios_desktop.core.cluster.checkpoint_recovery import restore_checked
 from helios_desktop.core.cluster.state import RateSample, Traffic
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.observation import tick
-from helios_desktop.core.recordings.state_at import position_at, state_at
+from helios_desktop.core.recordings.seek import position_at, state_at
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 from tests.core.cluster.checkpoints import relayed
@@ -73,7 +73,7 @@ def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeyp
 def test_error_of_the_fold_itself_is_not_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
     state = real("helios")[1]
     monitor = relayed(state, store(state))
-    monkeypatch.setattr(view, "update_view", lambda *_arguments: 1 / 0)
+    monkeypatch.setattr(evaluation, "evaluate_health", lambda *_arguments: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         monitor.feed.on_relayed([tick(state.now_ns + NS)])
 

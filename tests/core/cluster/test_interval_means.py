@@ -10,8 +10,8 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.graphs.definitions import range_graphs
-from tests.support.guide_messages import GATEWAY, Guide, reconnect, restart
-from tests.support.guide_server import EXAMPLES
+from tests.support.spec_messages import GATEWAY, Guide, reconnect, restart
+from tests.support.spec_server import EXAMPLES
 
 RPC = "append_entries"
 MEAN = SeriesKey("rpc_range", RPC, "interval mean")

@@ -3,9 +3,9 @@
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.node_values import NodeContext
-from helios_desktop.core.model.report import MemberReport
+from helios_desktop.core.model.member_report import MemberReport
 from helios_protocol.messages import Status
-from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, Guide
 
 
 def test_unmonitored_node_has_empty_status() -> None:

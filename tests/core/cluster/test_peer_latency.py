@@ -13,9 +13,9 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_protocol.timestamps import NS
-from tests.support.fold_driver import FoldDriver, latency
-from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.real_faults import real_fault
+from tests.support.reducer_driver import ReducerDriver, latency
+from tests.support.spec_messages import GATEWAY, Guide
 
 SLOW_PHASE_NS = 115 * NS
 
@@ -36,7 +36,7 @@ def without_peers(observation: Observation) -> Observation:
 
 def verdicts(observations: Iterable[Observation], since_ns: int) -> list[object]:
     """Return the health at each tick and each incident event, from a given time on."""
-    driver = FoldDriver()
+    driver = ReducerDriver()
     results: list[object] = []
     for observation in observations:
         events = driver.see(observation)
@@ -50,7 +50,7 @@ def verdicts(observations: Iterable[Observation], since_ns: int) -> list[object]
 
 @pytest.mark.slow
 def test_slow_follower_is_named(recording: list[Observation]) -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     headlines = set()
     for observation in recording:
         driver.see(observation)

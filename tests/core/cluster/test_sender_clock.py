@@ -8,7 +8,7 @@ import pytest
 from helios_desktop.core.cluster.ingest.sender_clock import next_clock
 from helios_desktop.core.cluster.state import SenderClock
 from helios_protocol.timestamps import format_timestamp
-from tests.support.fold_driver import NS, START_S
+from tests.support.reducer_driver import NS, START_S
 
 
 def intervals_s(timestamps_s: Iterable[float], arrivals_s: Iterable[float], digits: int) -> list[float]:

@@ -5,12 +5,12 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.member_report import Capabilities
 from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation
-from helios_desktop.core.model.report import Capabilities
-from tests.support.fold_driver import NS, THREE, FoldDriver, three_live, types
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, three_live, types
 
 
-def connected(period_s: int) -> FoldDriver:
+def connected(period_s: int) -> ReducerDriver:
     """Return a healthy cluster whose source sends a status every `period_s`."""
     driver = three_live()
     capabilities = Capabilities(status_period_ns=period_s * NS)
@@ -36,7 +36,7 @@ def test_status_timeout_after_two_status_periods_and_a_second(period_s: int, sta
 
 
 def test_observer_has_the_capabilities_of_the_source_that_it_announced() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     for source, server in (("no such source", "server"), ("etcd", "member"), ("", "member")):
         driver.see(connection_observation("node1", 1, driver.now_ns, ConnectionChange(Phase.LIVE, source=source)))
         assert driver.observer("node1").server == server

@@ -31,8 +31,8 @@ from helios_desktop.core.model.observation import (
 )
 from helios_protocol.topics import Topic
 from tests.support.captured_frames import captured_frames
-from tests.support.guide_server import EXAMPLES, TIMESTAMP
 from tests.support.journals import events_from
+from tests.support.spec_server import EXAMPLES, TIMESTAMP
 
 
 def record_of(events: list[Event], event_type: str) -> dict[str, Any]:

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import TABLE_HEAD
 from helios_desktop.core.model.formatting import plain_numbers

@@ -7,16 +7,16 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.export.markdown import markdown_header
-from helios_desktop.core.export.meta import ExportMeta, gap_warning
+from helios_desktop.core.export.metadata import ExportMetadata, gap_warning
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
 from helios_protocol.timestamps import NS
-from tests.support.fold_driver import THREE, three_live
+from tests.support.reducer_driver import THREE, three_live
 from tests.support.reports import real_recording, record
 
 
@@ -29,14 +29,16 @@ from tests.support.reports import real_recording, record
     ],
 )
 def test_reason_is_one_line_in_words(reason: str, text: str) -> None:
-    meta = ExportMeta("Test", (), 0, unrecorded=(MissingSpan(NS, 2 * NS, reason),))
+    meta = ExportMetadata("Test", (), 0, unrecorded=(MissingSpan(NS, 2 * NS, reason),))
     assert gap_warning(meta, UTC) == f"The export has a gap at 1970-01-01 00:00:01 ({text})."
 
 
 def test_first_gap_is_the_earliest_in_which_data_is_missing() -> None:
     replayed = Gap("n1", "disconnected", NS, 2 * NS, lost=0)
     disconnected = Gap("n1", "disconnected", 3 * NS)
-    meta = ExportMeta("Test", (), 0, gaps=(replayed, disconnected), unrecorded=(MissingSpan(4 * NS, 5 * NS, DELETED),))
+    meta = ExportMetadata(
+        "Test", (), 0, gaps=(replayed, disconnected), unrecorded=(MissingSpan(4 * NS, 5 * NS, DELETED),)
+    )
     assert gap_warning(meta, UTC).startswith(
         "The export has 2 gaps, the first at 1970-01-01 00:00:03 (n1: no connection)."
     )
@@ -44,7 +46,7 @@ def test_first_gap_is_the_earliest_in_which_data_is_missing() -> None:
 
 def test_many_gaps_are_cut_and_deleted_events_are_counted() -> None:
     gaps = tuple(Gap("n1", "disconnected", second * NS) for second in range(23))
-    meta = ExportMeta("Test", (), 0, gaps=gaps, dropped_events=4)
+    meta = ExportMetadata("Test", (), 0, gaps=gaps, dropped_events=4)
     assert gap_warning(meta, UTC).endswith("lists them all. Retention had deleted 4 older events.")
     with EventSource(None).open(Query(ALL_KINDS)) as reader:
         header = markdown_header(reader, meta, UTC)

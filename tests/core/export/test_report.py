@@ -19,8 +19,8 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.recordings import state_at
-from helios_desktop.core.recordings.state_at import state_at_time
+from helios_desktop.core.recordings import seek
+from helios_desktop.core.recordings.seek import state_at_time
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_desktop.etcd.rules import procedures
@@ -28,7 +28,7 @@ from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.cancelling import cancelled_if
 from tests.support.etcd.captures import observations as etcd_observations
 from tests.support.etcd.fake_cluster import FakeEtcdCluster, without_metrics
-from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, captured, latency, peer, three_live
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, captured, latency, peer, three_live
 from tests.support.reports import Element, opening, record, record_with_a_hole, report, section, sentences
 from tests.support.timelines import rows_of
 
@@ -36,7 +36,7 @@ SECTIONS = ["What happened", "Evidence", "What to do"]
 APPENDIX = ["Events and evidence", "Data quality"]
 
 
-def play_seconds(driver: FoldDriver, seconds: int, leader: str = "node1", term: int = 1) -> None:
+def play_seconds(driver: ReducerDriver, seconds: int, leader: str = "node1", term: int = 1) -> None:
     """Add a status of each node and the latency of the leader every second."""
     for _second in range(seconds):
         driver.beat(leader, term, 100 + (driver.now_ns - START_S * NS) // NS)
@@ -93,7 +93,7 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
 @pytest.mark.slow
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tests.support.reports.CHECKPOINT_EVERY", 100)
-    for module in (role_spans, state_at):
+    for module in (role_spans, seek):
         monkeypatch.setattr(module, "MAX_ROLE_SPANS", 50)
     driver = three_live()
     play_seconds(driver, 60, "node3")
@@ -229,14 +229,14 @@ def test_report_without_any_data(stopped: Path, tmp_path: Path, minutes: int | N
 
 @pytest.mark.slow
 def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     play_seconds(driver, 60)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
     driver.wait(1_800)
     driver.live(*THREE)
     play_seconds(driver, 60)
-    second = FoldDriver()
+    second = ReducerDriver()
     second.now_ns = driver.now_ns + 300 * NS
     second.live(*THREE)
     play_seconds(second, 30, "node2", 4)
@@ -336,7 +336,7 @@ def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.core.export.report_reading.MAX_INCIDENT_EVENTS", 1)
+    monkeypatch.setattr("helios_desktop.core.export.report_loader.MAX_INCIDENT_EVENTS", 1)
     assert "Later incidents are left out." in report(stopped).text
 
 

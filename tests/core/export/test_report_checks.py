@@ -11,25 +11,25 @@ from helios_desktop.core.cluster.history.series import Series, SeriesKey
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import (
-    Advance,
-    BlindSpan,
     ClusterState,
     LeadershipSpan,
+    NoDataSpan,
     ObserverState,
     RoleSpan,
     WriteHistory,
+    WriteProgress,
 )
+from helios_desktop.core.export.report_charts import Curves
 from helios_desktop.core.export.report_checks import RangeChecks, what_was_checked
-from helios_desktop.core.export.report_graphs import Curves
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.health import Reachability
+from helios_desktop.core.model.member_report import Capabilities, ListedMember, Role
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Capabilities, ListedMember, Role
 from helios_desktop.etcd.live.metrics import FIELDS
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import NS, START_S, FoldDriver, three_live
+from tests.support.reducer_driver import NS, START_S, ReducerDriver, three_live
 from tests.support.reports import Element, record, report, section
 
 
@@ -37,7 +37,7 @@ def findings(page: Element) -> dict[str, str]:
     return {topic.text: text.text for topic, text in zip(page.all("dt"), page.all("dd"), strict=True)}
 
 
-def beat(driver: FoldDriver, seconds: int, *, writes: bool) -> FoldDriver:
+def beat(driver: ReducerDriver, seconds: int, *, writes: bool) -> ReducerDriver:
     for _second in range(seconds):
         driver.beat("node1", 1, 100 + writes * (driver.now_ns // NS - START_S))
         driver.wait(1)
@@ -121,7 +121,7 @@ def test_members_are_cleared_only_for_the_time_in_which_they_were_seen() -> None
 
 
 def test_period_counts_only_the_gaps_within_it() -> None:
-    blind = BlindSpan(10 * NS, 20 * NS), BlindSpan(90 * NS, 103 * NS), BlindSpan(145 * NS)
+    blind = NoDataSpan(10 * NS, 20 * NS), NoDataSpan(90 * NS, 103 * NS), NoDataSpan(145 * NS)
     found = checked(replace(STATE, blind_spans=blind), missing=[MissingSpan(150 * NS, 160 * NS, "disk full")])
     assert said(found, "Period") == "42 s. Nothing is known about another 18 s, in 3 gaps."
 
@@ -145,7 +145,7 @@ def test_only_an_unbroken_term_rules_out_an_election(spans: tuple[LeadershipSpan
 
 
 def test_times_without_writes_and_with_only_logs_are_named() -> None:
-    writes = WriteHistory(advances=tuple(Advance(1, 0, at_s * NS) for at_s in (90, 115, 130)))
+    writes = WriteHistory(advances=tuple(WriteProgress(1, 0, at_s * NS) for at_s in (90, 115, 130)))
     observer = three_live().observer("node1")
     observer = replace(observer, freshness=replace(observer.freshness, last_status_ns=148 * NS))
     state = replace(STATE, writes=writes, observers={"node1": observer, "down": ObserverState("down")})

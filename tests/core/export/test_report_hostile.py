@@ -13,7 +13,7 @@ from helios_desktop.core.export.report import visible
 from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.notes import Note
 from tests.support.examples import examples
-from tests.support.fold_driver import NS, START_S, THREE, FoldDriver
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver
 from tests.support.reports import Element, record, report
 
 MARKUP = (
@@ -38,7 +38,7 @@ _CANNOT_BE_SEEN = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u200e\u200f\u202a-\u2
 def reported(text: str) -> tuple[Element, str]:
     """Return the report of a cluster that has `text` in every field, and the source of the page."""
     with tempfile.TemporaryDirectory() as folder:
-        driver = FoldDriver(text, *THREE)
+        driver = ReducerDriver(text, *THREE)
         driver.beat()
         for leader, term in (("node1", 1), (text, 2)):
             driver.status(text, "Leader", term, 100, leader, (text, *THREE), node=text)

@@ -10,10 +10,10 @@ import pytest
 
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.formatting import TimeFormatter
-from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.text_utils import names_text
 from helios_protocol.timestamps import NS
 from tests.support.examples import IS_FUZZING
-from tests.support.fold_driver import THREE, latency, peer, three_live
+from tests.support.reducer_driver import THREE, latency, peer, three_live
 from tests.support.reports import record
 
 

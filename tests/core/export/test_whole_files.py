@@ -11,7 +11,7 @@ import pytest
 
 from helios_desktop.core.cluster.rules.catalog import rules_for
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.notes import new_note
@@ -19,23 +19,23 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import HELIOS_SOURCE, Cause, Phase
 from helios_desktop.core.system.version import program_version
-from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_protocol.timestamps import NS
 from tests.support.files import FIXTURES
-from tests.support.fold_driver import THREE, FoldDriver, three_live
+from tests.support.reducer_driver import THREE, ReducerDriver, three_live
 from tests.support.reports import real_recording, record, report
 
 EXPECTED = FIXTURES / "exports"
 ZONE = timezone(timedelta(hours=1))
-START_NS = FoldDriver().now_ns
+START_NS = ReducerDriver().now_ns
 RANGE = EventFilter(since_ns=START_NS + 8 * NS, until_ns=START_NS + 118 * NS)
 BLOCKS = {"h1", "h2", "h3", "p", "li", "tr", "dt", "dd"}
 CHART_PARTS = {"name", "lane", "graph", "ticks"}
 WORDS_OF_ETCD = re.compile(r"etcd|\bWAL\b|fsync|backend|defrag|quota|kube|revision", re.IGNORECASE)
 
 
-def run(driver: FoldDriver, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> None:
+def run(driver: ReducerDriver, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> None:
     for _period in range(seconds // 5):
         driver.beat(leader, term, 1_000 + (driver.now_ns - START_NS) // NS, but=but)
         driver.wait(5)

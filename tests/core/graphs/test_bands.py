@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.cluster.state import BlindSpan, ClusterState
+from helios_desktop.core.cluster.state import ClusterState, NoDataSpan
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.event import Gap
@@ -12,7 +12,7 @@ from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, Guide
 
 
 def bands_of(state: ClusterState) -> list[Band]:
@@ -89,7 +89,7 @@ def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:
 
 
 def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -> None:
-    blind = tuple(BlindSpan(since * NS, until * NS) for since, until in ((5, 15), (30, 90), (100, 130), (140, 170)))
+    blind = tuple(NoDataSpan(since * NS, until * NS) for since, until in ((5, 15), (30, 90), (100, 130), (140, 170)))
     off = tuple(Gap("", "topic_off", since * NS, until * NS, Topic.STATUS) for since, until in ((50, 60), (105, 125)))
     periods = [
         GraphPeriod(10 * NS, 150 * NS, ClusterState(blind_spans=blind, off_spans=off), {}),

@@ -15,7 +15,7 @@ from helios_desktop.core.graphs.definitions import (
     standard_graphs,
 )
 from tests.support.fakes import FakeCluster
-from tests.support.fold_driver import FoldDriver, three_live
+from tests.support.reducer_driver import ReducerDriver, three_live
 
 
 @pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "sender", "delay"}))
@@ -74,7 +74,7 @@ def test_each_choice_of_latency_has_its_title_and_lines() -> None:
 
 
 def test_empty_graphs_of_a_single_member_say_so() -> None:
-    alone = FoldDriver("node1")
+    alone = ReducerDriver("node1")
     alone.beat(members=("node1",))
     for graph in standard_graphs()[:2]:
         assert [" only " in graph.placeholder(driver.state) for driver in (alone, three_live())] == [True, False]

@@ -3,19 +3,19 @@
 from collections import Counter
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_at, leadership_intervals
-from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan, RoleSpan
-from helios_desktop.core.graphs.lanes import Elections, LaneData, Part, crowded_elections
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NoDataSpan, RoleSpan
+from helios_desktop.core.graphs.lanes import Elections, LaneData, LaneSegment, crowded_elections
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.fault_bars import fault_bars
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault, outage
-from tests.support.fold_driver import three_live
+from tests.support.reducer_driver import three_live
 
 
 def role(name: Role | None, since_s: int, reach: Reachability = Reachability.REACHABLE) -> RoleSpan:
@@ -26,7 +26,7 @@ def lanes_of(state: ClusterState, *rows: Row, since_s: int = 0) -> LaneData:
     return LaneData([GraphPeriod(0, 100 * NS, state, {})], fault_bars(rows), TimeScale(since_s * NS, 100 * NS, 500))
 
 
-def bars(parts: list[Part]) -> list[tuple[int, int, str]]:
+def bars(parts: list[LaneSegment]) -> list[tuple[int, int, str]]:
     return [(part.since_ns // NS, part.until_ns // NS, " ".join(part.labels[0].split())) for part in parts]
 
 
@@ -94,7 +94,7 @@ def test_three_elections_in_quick_succession_are_a_crowd() -> None:
 def test_leadership_at_a_time_is_that_of_the_lane() -> None:
     spans = tuple(LeadershipSpan(leader=f"n{at}", term=at, since_ns=at, until_ns=at + 8) for at in (10, 20, 30, 40))
     outages = tuple(Outage(TimeBounds(at + 3, at + 4), at + 6, at + 10, is_leaderless=True) for at in (10, 20, 40))
-    state = ClusterState(now_ns=50, leaderships=spans, outages=outages, blind_spans=(BlindSpan(32, 34),))
+    state = ClusterState(now_ns=50, leaderships=spans, outages=outages, blind_spans=(NoDataSpan(32, 34),))
     assert leadership_at(state, 9) is leadership_at(state, 50) is None
     for lead in leadership_intervals(state):
         for at_ns in range(lead.since_ns, lead.until_ns):

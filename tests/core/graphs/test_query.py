@@ -20,8 +20,8 @@ from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.graph_table import graph_table
 from helios_desktop.core.export.progress import Job
-from helios_desktop.core.export.report_graphs import Curves
-from helios_desktop.core.export.report_reading import read_range
+from helios_desktop.core.export.report_charts import Curves
+from helios_desktop.core.export.report_loader import read_range
 from helios_desktop.core.graphs import query
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
@@ -40,12 +40,12 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Checkpoint, Writer
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation
-from helios_desktop.core.recordings import state_at
+from helios_desktop.core.recordings import seek
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.net.credentials import Credentials
 from tests.support.examples import examples
-from tests.support.fold_driver import three_live
 from tests.support.journals import ABOUT, NS, OBSERVER, START_NS, status
+from tests.support.reducer_driver import three_live
 
 RATE: Final = SeriesKey("commit_rate", "", "value")
 PERIOD_S: Final = 5
@@ -87,7 +87,7 @@ def graph_of(periods: Sequence[GraphPeriod], scale: TimeScale, now_ns: int) -> G
 
 async def shown(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphRow:
     """Return the graph of a source whose memory has only the last samples."""
-    with mock.patch.object(state_at, "SAMPLED_CHECKPOINTS", 1):
+    with mock.patch.object(seek, "SAMPLED_CHECKPOINTS", 1):
         source = await open_replay(path, ClusterConfig("Test", (), Credentials()))
     with JournalReader(path) as reader:
         recorded = read_periods(reader, scale.since_ns, scale.until_ns + NS)

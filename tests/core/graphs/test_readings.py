@@ -22,7 +22,7 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import plain_numbers, rate_text
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.fold_driver import three_live
+from tests.support.reducer_driver import three_live
 
 GRAPHS = {graph.key: graph for graph in standard_graphs()}
 LAG, COMMITS = replace(GRAPHS["lag"], threshold=8), GRAPHS["commit_rate"]

@@ -8,7 +8,7 @@ from pathlib import Path
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.writer_thread import Opening, RunInfo
+from helios_desktop.core.journal.writer_thread import OpenResult, RunInfo
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import Observation
 from tests.core.journal.stream import FOLD, START_NS, ObservationStream
@@ -40,7 +40,9 @@ class RecordedStream:
 
 
 @asynccontextmanager
-async def recording(appender: JournalAppender, *, how: Opening = Opening.RECORDING) -> AsyncIterator[RecordedStream]:
+async def recording(
+    appender: JournalAppender, *, how: OpenResult = OpenResult.RECORDING
+) -> AsyncIterator[RecordedStream]:
     """Open a recording, and close it at the end."""
     assert await appender.open() is how
     try:

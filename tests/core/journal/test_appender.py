@@ -21,7 +21,7 @@ from helios_desktop.core.journal.manifest import BETWEEN_RUNS, compute_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer import RecordingGap, Writer
-from helios_desktop.core.journal.writer_thread import ITEM_BYTES, Opening
+from helios_desktop.core.journal.writer_thread import ITEM_BYTES, OpenResult
 from helios_desktop.core.model.formatting import amount_text
 from tests.core.journal.recording import a_run, faulty, read, recording, sqlite_error
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
@@ -182,7 +182,7 @@ async def test_gap_at_the_end_is_recorded(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     switch = _Switch(lambda: sqlite_error(sqlite3.SQLITE_IOERR))
     appender = JournalAppender(path, a_run(), connect=faulty(switch), max_waiting_bytes=ROOM)
-    async with recording(appender, how=Opening.FAILED) as live:
+    async with recording(appender, how=OpenResult.FAILED) as live:
         live.record(*live.stream.frames(100))
         await until(lambda: live.problem == "disk error")
         switch.is_on = False
@@ -227,7 +227,7 @@ async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path, no_idle_
 async def test_unwritten_observations_count_as_lost_when_closing(tmp_path: Path) -> None:
     switch = _Switch(lambda: sqlite_error(sqlite3.SQLITE_FULL))
     async with recording(
-        JournalAppender(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=Opening.FAILED
+        JournalAppender(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=OpenResult.FAILED
     ) as live:
         live.record(*live.stream.frames(100))
         assert await live.appender.close() == 100
@@ -253,7 +253,7 @@ async def test_status_names_the_disk_error_and_recording_resumes(
 ) -> None:
     path = tmp_path / "a.journal"
     switch = _Switch(error)
-    async with recording(JournalAppender(path, a_run(), connect=faulty(switch)), how=Opening.FAILED) as live:
+    async with recording(JournalAppender(path, a_run(), connect=faulty(switch)), how=OpenResult.FAILED) as live:
         live.record(*live.stream.frames(5))
         assert live.problem == clause
         switch.is_on = False
@@ -302,7 +302,7 @@ async def test_nothing_is_written_if_disk_space_is_low(tmp_path: Path) -> None:
 async def test_recording_begins_once_its_folder_can_be_created(tmp_path: Path) -> None:
     path = tmp_path / "folder" / "a.journal"
     path.parent.write_text("a file in its place")
-    async with recording(JournalAppender(path, a_run()), how=Opening.FAILED) as live:
+    async with recording(JournalAppender(path, a_run()), how=OpenResult.FAILED) as live:
         assert live.problem == "the folder does not exist"
         live.record(*live.stream.frames(5))
         path.parent.unlink()
@@ -333,7 +333,7 @@ async def test_status_names_a_read_only_disk(tmp_path: Path) -> None:
     def connect(path: Path) -> sqlite3.Connection:
         return sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True, check_same_thread=False)
 
-    async with recording(JournalAppender(path, a_run(), connect=connect), how=Opening.FAILED) as live:
+    async with recording(JournalAppender(path, a_run(), connect=connect), how=OpenResult.FAILED) as live:
         assert live.problem == "the disk is read-only"
 
 
@@ -461,7 +461,7 @@ async def test_foreign_or_later_file_is_not_changed(tmp_path: Path) -> None:
         (later, "a later version of this program wrote it (format 99, this one reads 4)"),
     ):
         before = path.read_bytes()
-        async with recording(JournalAppender(path, a_run()), how=Opening.FAILED) as live:
+        async with recording(JournalAppender(path, a_run()), how=OpenResult.FAILED) as live:
             live.record(*live.stream.frames(5))
             assert live.problem == clause
             assert live.appender.status.set_aside is None
@@ -495,7 +495,7 @@ async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch
 async def test_status_reports_an_unexpected_error_while_opening(tmp_path: Path) -> None:
     switch = _Switch(lambda: ZeroDivisionError("as if"))
     async with recording(
-        JournalAppender(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=Opening.FAILED
+        JournalAppender(tmp_path / "a.journal", a_run(), connect=faulty(switch)), how=OpenResult.FAILED
     ) as live:
         assert not live.appender.status.is_recording
         assert live.problem == "internal error"

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.core.journal.writer_thread import Opening
+from helios_desktop.core.journal.writer_thread import OpenResult
 from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording
 from tests.core.journal.victim_processes import victims
@@ -21,7 +21,7 @@ async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) ->
     async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(5))
         second = JournalAppender(path, a_run())
-        assert await second.open() is Opening.BUSY
+        assert await second.open() is OpenResult.BUSY
         assert await second.close() == 0
         live.record(*live.stream.frames(5))
     async with recording(JournalAppender(path, a_run())) as later:
@@ -45,7 +45,7 @@ async def test_lock_is_released_when_its_process_is_killed(tmp_path: Path) -> No
                 pid = int(line.split()[1])
             if pid and line.startswith("put"):
                 break
-        assert await JournalAppender(path, a_run()).open() is Opening.BUSY
+        assert await JournalAppender(path, a_run()).open() is OpenResult.BUSY
         os.kill(pid, signal.SIGKILL)
         assert any(line == "ended\n" for line in process.stdout)
         async with recording(JournalAppender(path, a_run())) as live:

@@ -8,7 +8,7 @@ from helios_desktop.core.journal.appender import JournalAppender, add_note
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.journal.writer_thread import Opening
+from helios_desktop.core.journal.writer_thread import OpenResult
 from tests.core.journal.recording import a_run, recording
 from tests.core.journal.stream import NS, START_NS, ObservationStream
 from tests.support.waiting import until
@@ -55,7 +55,7 @@ async def test_note_is_saved_even_if_disk_space_is_low(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     appender = JournalAppender(path, a_run(), limits=lambda: RetentionLimits(free_bytes=2**60))
     note = new_note("kept", NS, NS)
-    assert await appender.open() is Opening.RECORDING
+    assert await appender.open() is OpenResult.RECORDING
     await until(lambda: "GB free" in appender.status.problem)
     appender.record(ObservationStream(appender.first_event).frame())
     appender.put_note(note)

@@ -18,7 +18,7 @@ from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.log_file import logging_to
 from helios_desktop.demo.embedded_gateway import embedded_gateway
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from tests.core.journal.life import CREATED_NS
 from tests.support.go_gateway.gateway import FakeGoGateway
 from tests.support.monitors import MonitorLog, recording_to
@@ -32,7 +32,7 @@ def secrets(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     found: list[str] = []
     take = Tokens.apply_login
 
-    def collect_frames(tokens: Tokens, answer: LoginAnswer, now_ns: int) -> None:
+    def collect_frames(tokens: Tokens, answer: LoginResponse, now_ns: int) -> None:
         found.extend(secret for secret in (answer.token, answer.refresh_token) if secret)
         take(tokens, answer, now_ns)
 

@@ -25,7 +25,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.files import WriterLock
-from helios_system.root import is_root
+from helios_system.root_safety import is_root
 from tests.core.journal.stream import START_NS, ObservationStream
 from tests.support.systems import posix_files
 

@@ -9,9 +9,9 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.journal.age import RunPart, without_sleep
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import LowDiskSpaceError, reason_of
+from helios_desktop.core.journal.expiry import RunPart, without_sleep
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import GIB, SPARE_PAGES, Retention, RetentionLimits
 from helios_desktop.core.journal.schema import CLOCK_DIFFERS

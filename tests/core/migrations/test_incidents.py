@@ -8,16 +8,16 @@ import msgspec
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.incidents.rows import incident_row
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.migrations.incidents import upgrade_fact
 from helios_desktop.core.model.compression import compress, decompress
-from helios_desktop.core.model.event import StoredFact, restore_fact
+from helios_desktop.core.model.event import SerializedBody, restore_fact
 from helios_desktop.core.model.incident import Certainty, Incident, Outage
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.times import TimeBounds
-from helios_desktop.core.timeline.description import describe_incident
-from tests.support.fold_driver import NS, three_live
+from helios_desktop.core.timeline.incident_description import describe_incident
+from tests.support.reducer_driver import NS, three_live
 
 OLD: Final = {
     "subject": "node2",
@@ -45,7 +45,7 @@ HOSTILE: Final[tuple[object, ...]] = (
 
 
 def from_event(stored: object) -> Incident:
-    incident = restore_fact(upgrade_fact(StoredFact("Incident", msgspec.Raw(json.dumps(stored)))))
+    incident = restore_fact(upgrade_fact(SerializedBody("Incident", msgspec.Raw(json.dumps(stored)))))
     assert isinstance(incident, Incident)
     return incident
 
@@ -68,7 +68,10 @@ def test_hostile_value_is_rejected_or_can_be_shown(key: str) -> None:
             incidents.append(from_event(OLD | {key: value}))
         with suppress(CheckpointError):
             restored = restore(compress(json.dumps(checkpoint | {"open_incidents": [OLD | {key: value}]}).encode(), 1))
-            incidents += (*restored.open_incidents, *fold(restored, tick(state.now_ns + NS))[0].open_incidents)
+            incidents += (
+                *restored.open_incidents,
+                *apply_observation(restored, tick(state.now_ns + NS))[0].open_incidents,
+            )
         for incident in incidents:
             assert incident_row(incident, state.now_ns).incident.record()
             assert describe_incident(incident, state, None).period
@@ -88,7 +91,7 @@ def test_stored_outage_keeps_its_certainty(flags: dict[str, object], certainty: 
     quoted = msgspec.json.encode(outage).decode()
     fault = {"cause": "silent", "since_ns": 1, "is_probable": True, "detail": quoted}
     stored = msgspec.json.encode({"subject": "health", "opened_ns": 1, "outages": [outage], "faults": [fault]})
-    restored = restore_fact(upgrade_fact(StoredFact("Incident", msgspec.Raw(stored))))
+    restored = restore_fact(upgrade_fact(SerializedBody("Incident", msgspec.Raw(stored))))
     assert isinstance(restored, Incident)
     assert restored.outages == (Outage(TimeBounds(1, 2), 3, certainty=certainty),)
     assert restored.main.detail == quoted

@@ -12,12 +12,12 @@ from helios_desktop.core.cluster.checkpoint import (
     restore_roles,
     store,
 )
-from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, restore_foreign
+from helios_desktop.core.cluster.checkpoint_recovery import restore_checked, restore_foreign
 from helios_desktop.core.migrations.state import upgrade_state
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from tests.core.cluster.checkpoints import packed
-from tests.support.fold_driver import three_live
+from tests.support.reducer_driver import three_live
 
 
 @pytest.fixture

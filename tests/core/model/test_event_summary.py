@@ -19,7 +19,7 @@ from helios_desktop.core.model.event_types import EVENT_TYPES
 from helios_desktop.core.model.observation import Cause, Phase, tick
 from helios_desktop.core.sources.helios.codec import decode
 from helios_protocol.topics import Topic
-from tests.support.fold_driver import NS
+from tests.support.reducer_driver import NS
 
 
 def line(event_type: str, body: Fact) -> str:

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.manifest import compute_manifest
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.writer_thread import Opening, RunInfo
+from helios_desktop.core.journal.writer_thread import OpenResult, RunInfo
 from helios_desktop.core.model.event import Event, LeaderChange, MonitorSuspended
 from helios_desktop.core.model.observation import (
     ClockChange,
@@ -26,7 +26,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.recordings.seek import position_at
 from helios_protocol.timestamps import NS
 from tests.core.monitor.constants import CONFIG, START_NS
 
@@ -81,7 +81,7 @@ class MonitorWithClock:
 @pytest.fixture
 async def appender(tmp_path: Path) -> AsyncIterator[JournalAppender]:
     made = JournalAppender(tmp_path / "a.journal", RunInfo(START_NS, "test", FOLD_VERSION))
-    assert await made.open() is Opening.RECORDING
+    assert await made.open() is OpenResult.RECORDING
     yield made
     await made.close()
 

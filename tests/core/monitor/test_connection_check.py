@@ -23,7 +23,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.support import guide_server
+from tests.support import spec_server
 from tests.support.go_gateway.answers import StubResponse, failure, success
 from tests.support.go_gateway.gateway import FakeGoGateway
 from tests.support.go_gateway.mode import Mode
@@ -104,7 +104,7 @@ async def test_healthy_go_gateway_passes_every_step(gateway: FakeGoGateway) -> N
 
 @pytest.mark.slow
 async def test_server_that_knows_only_the_guide_passes_every_step() -> None:
-    async with guide_server.guide_server() as server:
+    async with spec_server.spec_server() as server:
         results = await checked(server.url)
     assert outcomes(results) == ".s....n.", "its clock stands still in 2024"
     assert results[CheckStep.LOGIN].text == "Logged in at /api/auth/login."

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import (
     Cause,
@@ -79,7 +79,7 @@ class Play:
         return None if self.connection.failure is None else self.connection.failure.kind
 
     def _apply(self, observation: Observation) -> "Play":
-        self._state, events = fold(self._state, observation)
+        self._state, events = apply_observation(self._state, observation)
         self.connection.update(self._state, events)
         return self
 

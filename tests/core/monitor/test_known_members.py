@@ -114,7 +114,7 @@ def test_hostile_file_has_no_members(tmp_path: Path, content: str) -> None:
 def test_root_ignores_a_file_that_another_user_can_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert names(with_file(tmp_path, json.dumps({"b:1": IDS}))) == ["etcds://b:1"]
     (tmp_path / "members").chmod(0o777)
-    monkeypatch.setattr("helios_system.root.is_root", lambda: True)
+    monkeypatch.setattr("helios_system.root_safety.is_root", lambda: True)
     assert names(KnownMembers(CONFIG, tmp_path)) == []
 
 

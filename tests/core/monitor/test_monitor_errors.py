@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from helios_desktop.core.cluster.fold import FoldResult, fold
+from helios_desktop.core.cluster.reducer import ReducerResult, apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import (
@@ -103,12 +103,12 @@ async def test_exception_of_a_session_stays_at_its_member(watching: Watching, mo
 async def test_frame_that_breaks_the_fold_stays_at_its_member(
     watching: Watching, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def broken_fold(state: ClusterState, observation: Observation) -> FoldResult:
+    def broken_reducer(state: ClusterState, observation: Observation) -> ReducerResult:
         if observation.text == "odd":
             raise ValueError("a bug")
-        return fold(state, observation)
+        return apply_observation(state, observation)
 
-    monkeypatch.setattr("helios_desktop.core.cluster.projection.fold", broken_fold)
+    monkeypatch.setattr("helios_desktop.core.cluster.projection.apply_observation", broken_reducer)
     monitor, running = await watching(CONFIG)
     causes: asyncio.Queue[Cause] = asyncio.Queue()
     monitor.listen(lambda item, _events: causes.put_nowait(monitor.state.observers[item.observer].connection.cause))

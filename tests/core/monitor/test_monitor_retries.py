@@ -24,15 +24,15 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net import retry
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
-from helios_desktop.core.timeline.context import Context
+from helios_desktop.core.timeline.derived_rows import DerivedRowBuilder
 from helios_desktop.core.timeline.row import DEFAULT_KINDS
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_system.tasks import in_background
 from tests.core.sources.helios.small_gateway import SmallGateway, served
 from tests.support.etcd.fake_member import TOKEN, FakeMember, status_of
-from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer
-from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
 from tests.support.monitors import monitoring
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer
+from tests.support.spec_server import PASSWORD, USERNAME, SpecServer, spec_server
 from tests.support.waiting import until, until_state
 
 
@@ -107,7 +107,7 @@ class Proxy:
         return web.Response(status=self.status, text=page, content_type="text/html")
 
 
-def config_of(server: GuideServer) -> ClusterConfig:
+def config_of(server: SpecServer) -> ClusterConfig:
     return ClusterConfig("guide", parse_addresses(server.url), Credentials(USERNAME, PASSWORD))
 
 
@@ -115,8 +115,8 @@ def config_of(server: GuideServer) -> ClusterConfig:
 @pytest.mark.parametrize("status", [200, 400, 401, 403, 404, 502])
 async def test_error_page_from_the_start_is_waited_out_and_is_one_row_and_a_gap(status: int) -> None:
     proxy = Proxy(status)
-    context = Context(is_recorded=True)
-    async with guide_server(proxy.handle) as server, monitoring(config_of(server)) as monitor:
+    context = DerivedRowBuilder(is_recorded=True)
+    async with spec_server(proxy.handle) as server, monitoring(config_of(server)) as monitor:
         await until_state(monitor, lambda state: any(seen.connection.attempt > 2 for seen in state.observers.values()))
         proxy.status = 0
         await until_phase(monitor, Phase.LIVE)
@@ -143,7 +143,7 @@ async def test_login_that_only_a_web_page_refused_is_tried_again(
 
 
 async def test_refused_upgrade_after_a_login_names_the_proxy_and_its_page() -> None:
-    async with guide_server(Proxy(400, "/ws").handle) as server, monitoring(config_of(server)) as monitor:
+    async with spec_server(Proxy(400, "/ws").handle) as server, monitoring(config_of(server)) as monitor:
         messages = set[str]()
         monitor.listen(
             lambda *_: messages.update(str(failure_message(seen)) for seen in monitor.state.observers.values())
@@ -165,7 +165,7 @@ async def test_cookie_of_a_load_balancer_is_returned_and_kept_secret() -> None:
         return response
 
     texts: list[str] = []
-    async with guide_server(balance) as server, monitoring(config_of(server)) as monitor:
+    async with spec_server(balance) as server, monitoring(config_of(server)) as monitor:
         monitor.listen(lambda observation, _events: texts.append(observation.text))
         await until_phase(monitor, Phase.LIVE)
         await server.push("error", {"error": f"unknown session {cookie}"})
@@ -179,9 +179,9 @@ async def test_backoff_ends_when_the_leader_reports_the_node_back_or_else_after_
 ) -> None:
     monkeypatch.setattr(retry, "FIRST_BACKOFF_S", 3_600)
     monkeypatch.setattr(retry, "MAX_BACKOFF_S", 3_600)
-    others = FoldDriver(*THREE[1:])  # which is also the monitor's clock
+    others = ReducerDriver(*THREE[1:])  # which is also the monitor's clock
     others.beat("node2", 5, but=("node1",))
-    async with guide_server() as server:
+    async with spec_server() as server:
         server.status |= {"state": "Follower", "leader": "node2", "commit_index": 100, "last_applied": 100}
         monitor = Monitor(config_of(server), now_ns=lambda: others.now_ns, rng=random.Random(1))
         async with in_background(monitor.run(), "monitor"):

@@ -25,7 +25,7 @@ from tests.support.waiting import until_state
 async def served() -> AsyncIterator[tuple[Gateway, SimulatedCluster]]:
     """Start one gateway per node, each on its own port, with a short status period."""
     clock = make_clock()
-    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=clock, speed=5)
+    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_stable=True), now_ns=clock, speed=5)
     gateway = Gateway(
         {"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.5), now_ns=clock)
     )

@@ -17,7 +17,7 @@ from helios_protocol.messages import (
     UptimeHistory,
 )
 from helios_protocol.subscription import subscribe_frame
-from tests.support.fold_driver import FoldDriver, real_data
+from tests.support.reducer_driver import ReducerDriver, real_data
 
 GATEWAY = "gw:8443"
 RAFT_OFF = "Raft not enabled\n"
@@ -25,17 +25,17 @@ STATUS = frozenset({Status})
 POLLED = frozenset({Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics})
 
 
-def opened() -> FoldDriver:
-    driver = FoldDriver(GATEWAY)
+def opened() -> ReducerDriver:
+    driver = ReducerDriver(GATEWAY)
     driver.frame(GATEWAY, "pong", None)
     return driver
 
 
-def why(driver: FoldDriver) -> Cause:
+def why(driver: ReducerDriver) -> Cause:
     return missing_status_cause(driver.observer(GATEWAY), driver.now_ns)
 
 
-def wanted(driver: FoldDriver) -> frozenset[type[Body]]:
+def wanted(driver: ReducerDriver) -> frozenset[type[Body]]:
     return messages_to_poll(driver.state, driver.observer(GATEWAY), driver.now_ns)
 
 
@@ -83,7 +83,7 @@ def test_status_over_rest_is_used_and_reported_as_polled() -> None:
 
 
 def test_blocked_websocket_is_replaced_by_polling() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     driver.phase(GATEWAY, Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
     assert driver.state.health.leader == "node1"
@@ -111,7 +111,7 @@ def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
 
 
 def test_status_is_polled_once_after_the_leader_changed() -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     for node in ("node1", "node2"):
         driver.real_status(node, "Leader" if node == "node1" else "Follower")
         driver.wait(1)

@@ -9,11 +9,11 @@ from msgspec import Struct
 from helios_desktop.core.alerts.conditions import Alerts
 from helios_desktop.core.alerts.notification_log import SentAlert
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.member_report import Sourced
 from helios_desktop.core.model.observation import ConnectionChange, tick
-from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.times import RangeNs, TimeBounds
 from helios_desktop.core.monitor.clock import shifted
-from helios_desktop.core.sources.helios.reader import Memory
+from helios_desktop.core.sources.helios.reader import ReaderState
 from helios_desktop.etcd.live.reader import EtcdMemory
 from helios_protocol.timestamps import DurationNs, EpochNs, OffsetNs, TimeKind
 
@@ -47,7 +47,7 @@ def unclear_fields(annotation: object, seen: set[type]) -> Iterator[str]:
         yield from unclear_fields(field, seen)
 
 
-@pytest.mark.parametrize("root", [ClusterState, Memory, EtcdMemory, Alerts, SentAlert, ConnectionChange])
+@pytest.mark.parametrize("root", [ClusterState, ReaderState, EtcdMemory, Alerts, SentAlert, ConnectionChange])
 def test_nanoseconds_in_the_state_are_instants_durations_or_offsets(root: type) -> None:
     assert list(unclear_fields(root, set())) == []
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.recordings.example import write_example
-from helios_desktop.core.recordings.opening import version_remark
+from helios_desktop.core.recordings.loader import version_remark
 
 
 def test_the_example_is_a_slow_disk_that_is_over(tmp_path: Path) -> None:

@@ -28,12 +28,12 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.recordings.fetching import download_part, fetch_history
 from helios_desktop.core.recordings.projection_writer import checkpoint_of
 from helios_desktop.core.recordings.saving import save
-from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.recordings.seek import position_at
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_protocol.timestamps import NS
 from tests.support import reports as reported
-from tests.support.fold_driver import captured
 from tests.support.journal_checks import check_whole
+from tests.support.reducer_driver import captured
 
 pytestmark = pytest.mark.slow
 

@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.journal.appender import CHECKPOINT_EVERY
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.recordings.recovery import checkpoint_crashed_run
-from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.recordings.seek import position_at
 from helios_desktop.core.system.files import WriterLock, is_locked
 from tests.core.journal.life import without_pending
 from tests.support.fakes import START_S

@@ -7,7 +7,7 @@ import pytest
 from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.recordings.state_at import EmptyError
+from helios_desktop.core.recordings.seek import EmptyError
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.recordings import NODES, begin, go_on
 

@@ -9,7 +9,7 @@ from helios_desktop.core.journal.appender import JournalAppender
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.recordings.state_at import members_at, position_at, state_at
+from helios_desktop.core.recordings.seek import members_at, position_at, state_at
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.recordings import go_on, written
 

@@ -22,9 +22,9 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_desktop.core.journal.writer import RecordingGap, Writer
-from helios_desktop.core.model.event_filter import Within
+from helios_desktop.core.model.event_filter import TimeWindow
 from helios_desktop.core.recordings.saving import concatenate, save
-from helios_desktop.core.recordings.state_at import position_at, state_at_time
+from helios_desktop.core.recordings.seek import position_at, state_at_time
 from helios_desktop.core.system.version import program_version
 from tests.core.journal.life import (
     ABOUT,
@@ -124,7 +124,7 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
                 assert position_at(part, seq).projection.log.end == position_at(whole, seq).projection.log.end
 
 
-def has_saved(journal: Path, target: Path, within: Within) -> bool:
+def has_saved(journal: Path, target: Path, within: TimeWindow) -> bool:
     """Save a range. Return False if it has no data."""
     try:
         save(journal, target, CREATED_NS, since_ns=within.since_ns, until_ns=within.until_ns)
@@ -142,8 +142,8 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
         sources = [
             path
             for path, within in (
-                (Path(made) / "a.helios", Within(None, cut_ns)),
-                (Path(made) / "b.helios", Within(cut_ns, None)),
+                (Path(made) / "a.helios", TimeWindow(None, cut_ns)),
+                (Path(made) / "b.helios", TimeWindow(cut_ns, None)),
             )
             if has_saved(journal, path, within)
         ]

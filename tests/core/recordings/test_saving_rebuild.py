@@ -12,7 +12,7 @@ from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.recordings.opening import version_remark
+from helios_desktop.core.recordings.loader import version_remark
 from helios_desktop.core.recordings.saving import rebuild, save
 from tests.core.journal.life import CREATED_NS, NS, kept_in, life, record
 from tests.support.cancelling import cancelled_if

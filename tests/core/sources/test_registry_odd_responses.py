@@ -17,8 +17,8 @@ from helios_desktop.core.cluster.history.series_store import new_samples, restor
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import summary
+from helios_desktop.core.model.member_report import Certificate
 from helios_desktop.core.model.observation import Cause, Kind, Observation, tick
-from helios_desktop.core.model.report import Certificate
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address

@@ -5,7 +5,7 @@ from typing import Any
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.times import TimeBounds
-from helios_desktop.core.timeline.faults import _is_loss
+from helios_desktop.core.timeline.fault_rows import _is_loss
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS
 from tests.support.incidents import incident_of

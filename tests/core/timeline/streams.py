@@ -6,8 +6,8 @@ from typing import Any
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.observation import Observation
-from tests.support.guide_messages import GATEWAY, Guide
-from tests.support.guide_server import EXAMPLES
+from tests.support.spec_messages import GATEWAY, Guide
+from tests.support.spec_server import EXAMPLES
 
 PERIODIC = ("status", "latency", "uptime", "custom_metrics")
 NOTABLE = ("error", "snapshot", "Leader", "Candidate", "Follower", "added", "removed", "novelty")

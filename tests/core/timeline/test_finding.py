@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.timeline.faults import end_words
-from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.fault_rows import end_words
+from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from tests.support.etcd import captures
 from tests.support.files import FIXTURES
-from tests.support.fold_driver import captured, three_live
 from tests.support.real_faults import real_fault
+from tests.support.reducer_driver import captured, three_live
 from tests.support.timelines import followed, recorded, rows_of
 
 ERRORS = ("ReadTimeoutError", "io.ErrUnexpectedEOF", "disk full", "full disk", "-x node:b /var/ since:never")

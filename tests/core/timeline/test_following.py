@@ -11,15 +11,15 @@ import pytest
 
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event, MonitorSuspended
-from helios_desktop.core.model.event_budget import MAX_BYTES
+from helios_desktop.core.model.event_cache import MAX_BYTES
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import tick
-from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
-from tests.support.fold_driver import NS, START_S, three_live
 from tests.support.incidents import incident_of
 from tests.support.journals import START_NS, events_from, frame, in_memory, scenario, write_journal
+from tests.support.reducer_driver import NS, START_S, three_live
 from tests.support.timelines import followed, journal_of, rows_of
 
 EVERYTHING = Query(ALL_KINDS)

@@ -12,14 +12,14 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.times import TimeBounds
-from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
+from helios_desktop.core.timeline.filter_syntax import filter_text, parse_filter
 from helios_desktop.core.timeline.grouping import REPEAT_NS, group_repeats, most_important, unbundled
 from helios_desktop.core.timeline.row import Query, Row, RowKind
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.timeline.periods import outage, period
-from tests.support.fold_driver import FoldDriver, three_live
+from tests.support.reducer_driver import ReducerDriver, three_live
 from tests.support.timelines import followed, recorded, rows_of
 
 LANDMARKS = {RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP}
@@ -148,7 +148,7 @@ def test_election_names_the_longest_of_its_possible_pauses() -> None:
 
 @pytest.mark.parametrize(("text", "count"), [("", 50), ("heads", 25)])
 def test_mixed_flood_is_bundled_per_server_type_and_error(text: str, count: int) -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     query = Query(filter=parse_filter(text), is_bundled=True)
     driver.live("a", "b")  # neither has named its node yet
     for number in range(50):

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.incidents.rows import incident_row
-from helios_desktop.core.cluster.state import BlindSpan, ClusterState
+from helios_desktop.core.cluster.state import ClusterState, NoDataSpan
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.journal.writer import NOT_FETCHED
 from helios_desktop.core.model.event import (
@@ -22,11 +22,11 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.incident import Certainty, Ending, Fault, FindingSpan, Incident, Outage, Votes
+from helios_desktop.core.model.incident import Certainty, EndReason, Fault, FindingSpan, Incident, Outage, Votes
 from helios_desktop.core.model.observation import Cause, Phase, tick
 from helios_desktop.core.model.times import TimeBounds
-from helios_desktop.core.timeline.context import Context
-from helios_desktop.core.timeline.faults import end_sentence, rows_of_incident
+from helios_desktop.core.timeline.derived_rows import DerivedRowBuilder
+from helios_desktop.core.timeline.fault_rows import end_sentence, rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS
 
@@ -94,7 +94,7 @@ def test_silence_is_explained_only_while_it_lasts(until_s: int | None, rest: str
 
 
 def test_each_fault_and_outage_has_its_end() -> None:
-    faults = fault(), fault("b", ending=Ending.REMOVED), fault("c", is_end_seen=False), fault("d", until_s=None)
+    faults = fault(), fault("b", ending=EndReason.REMOVED), fault("c", is_end_seen=False), fault("d", until_s=None)
     ends = [(end_sentence(row, UTC), row.end_text(str)) for row in rows(incident(*faults, outage=OUTAGE))]
     assert ends[:4] == [
         ("Back at 00:02:00.", str(120 * NS)),
@@ -169,14 +169,14 @@ def event(name: str, at_s: int, node: str, body: Fact) -> Event:
     return Event(name, at_s * NS, "", node, node, body, tick(at_s * NS))
 
 
-def context_of(*events: Event) -> Context:
-    context = Context(is_recorded=True)
+def context_of(*events: Event) -> DerivedRowBuilder:
+    context = DerivedRowBuilder(is_recorded=True)
     for number, added in enumerate(events, 1):
         context.add(number, added)
     return context
 
 
-def listed(context: Context, live: ClusterState | None = None) -> list[str]:
+def listed(context: DerivedRowBuilder, live: ClusterState | None = None) -> list[str]:
     """Return the rows other than minor events, at second 900."""
     return [
         " ".join((f"{row.at_ns // NS}-{row.until_ns // NS}", row.type, *row.nodes))
@@ -232,10 +232,10 @@ def test_connections_lost_together_share_a_row_until_all_are_back_or_the_run_end
 @pytest.mark.parametrize("running", [0, 1])
 def test_time_without_data_is_one_row_unless_it_is_short_or_no_member_ran(running: int) -> None:
     context = context_of(event("incident", 120, "a", incident(fault(), is_closed=True, votes=Votes(running, 3, 2))))
-    blind = [BlindSpan(since * NS, until * NS) for since, until in ((100, 120), (201, 230), (500, 505))]
+    blind = [NoDataSpan(since * NS, until * NS) for since, until in ((100, 120), (201, 230), (500, 505))]
     missing = (200, 230, NOT_FETCHED), (300, 305, NOT_FETCHED), (400, 405, "disk full")
     context.set_runs(
-        [ClusterState(now_ns=700 * NS, blind_spans=(*blind, BlindSpan(600 * NS)))],
+        [ClusterState(now_ns=700 * NS, blind_spans=(*blind, NoDataSpan(600 * NS)))],
         [MissingSpan(since * NS, until * NS, reason) for since, until, reason in missing],
     )
     expected = [
@@ -246,7 +246,7 @@ def test_time_without_data_is_one_row_unless_it_is_short_or_no_member_ran(runnin
         "600-700 no_data",
     ]
     assert listed(context, ClusterState()) == expected
-    assert listed(context, ClusterState(blind_spans=(BlindSpan(800 * NS),))) == [*expected, "800-900 no_data"]
+    assert listed(context, ClusterState(blind_spans=(NoDataSpan(800 * NS),))) == [*expected, "800-900 no_data"]
 
 
 def test_leaderless_outage_states_effect_once() -> None:

@@ -5,18 +5,18 @@ from datetime import UTC
 import pytest
 
 from helios_desktop.core.model.observation import Kind
-from helios_desktop.core.timeline.description import describe_incident
+from helios_desktop.core.timeline.incident_description import describe_incident
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.replays.sequences.recording import RECORDINGS, read_recording
-from tests.support.fold_driver import THREE, FoldDriver, three_live
+from tests.support.reducer_driver import THREE, ReducerDriver, three_live
 
 
 @pytest.mark.slow
 def test_go_leader_lacks_a_quorum_and_its_evidence_names_both_followers() -> None:
     recording = read_recording(RECORDINGS / "go-both-followers-killed.json.xz")
-    driver = FoldDriver()
+    driver = ReducerDriver()
     for observation in recording.observations:
         if observation.received_ns < recording.zero_ns + 50 * NS:
             driver.see(observation)

@@ -7,18 +7,18 @@ from pathlib import Path
 from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import Timeline
-from tests.support.fold_driver import FoldDriver
+from tests.support.reducer_driver import ReducerDriver
 from tests.support.timelines import followed, recorded, rows_of
 
 
-def report(driver: FoldDriver, role: str, terms: Iterable[int]) -> None:
+def report(driver: ReducerDriver, role: str, terms: Iterable[int]) -> None:
     for term in terms:
         driver.real_status("node2", role, term)
         driver.wait(5)
 
 
-def follower(*terms: int) -> FoldDriver:
-    driver = FoldDriver("node2")
+def follower(*terms: int) -> ReducerDriver:
+    driver = ReducerDriver("node2")
     report(driver, "Follower", terms)
     return driver
 

@@ -17,7 +17,7 @@ from helios_desktop.core.model.change_text import is_worded_with
 from helios_desktop.core.model.event_filter import EventFilter, tokens
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.system.threads import is_cancelled
-from helios_desktop.core.timeline.context import CONTEXT_TYPES
+from helios_desktop.core.timeline.derived_rows import CONTEXT_TYPES
 from helios_desktop.core.timeline.grouping import day_heading, group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, event_row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
@@ -27,7 +27,7 @@ from tests.core.cluster.incidents.demo import Demo
 from tests.core.journal.life import record
 from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import THREE, FoldDriver, three_live
+from tests.support.reducer_driver import THREE, ReducerDriver, three_live
 from tests.support.timelines import followed, journal_of, recorded, rows_of
 
 
@@ -37,8 +37,8 @@ def row_texts(timeline: Timeline, *kinds: RowKind) -> list[str]:
 
 
 def calm(
-    driver: FoldDriver, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()
-) -> FoldDriver:
+    driver: ReducerDriver, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()
+) -> ReducerDriver:
     for _period in range(seconds // 5):
         driver.beat(leader, term, driver.now_ns // NS, but=but)
         driver.wait(5)
@@ -104,7 +104,7 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
     from_memory = rows_of(followed(observations, every=10), Query(ALL_KINDS))
     assert [(row.key, row.kind) for row in from_memory] == [(row.key, row.kind) for row in from_file]
     # The journal's index must not hide a word that only the sentence has.
-    driver = FoldDriver()
+    driver = ReducerDriver()
     for observation in observations:
         driver.see(observation)
     for event in (event for event in driver.events if event.type not in CONTEXT_TYPES):
@@ -191,7 +191,7 @@ def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
 
 def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
     first = calm(three_live(), 10)
-    second = FoldDriver()
+    second = ReducerDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
     record(tmp_path / "a", first.observations, calm(second, 10).observations)
@@ -209,7 +209,7 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
 
 def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(tmp_path: Path) -> None:
     first = calm(three_live(), 10)
-    second = FoldDriver()
+    second = ReducerDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
     observations = calm(second, 10).observations

@@ -21,8 +21,8 @@ from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import NS
 from tests.core.timeline.streams import STREAMS, message, played
 from tests.support.examples import examples
-from tests.support.guide_messages import GATEWAY, Guide
 from tests.support.reports import real_recording
+from tests.support.spec_messages import GATEWAY, Guide
 from tests.support.timelines import followed, journal_of, rows_of
 
 

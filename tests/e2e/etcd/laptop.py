@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.monitor.recorded import journal_of, watch
+from helios_desktop.core.monitor.journaling import journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.plugins import register_plugins

@@ -20,13 +20,13 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.journaling import watch
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.service.recorder.health import RecorderHealth
 from helios_desktop.service.recorder.nats import shared_cluster
-from helios_desktop.service.recorder.nats.access import NatsAccess
+from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.coordinator import Coordinator
 from helios_desktop.service.recorder.nats.shared_cluster import SharedCluster
 from helios_desktop.service.recorder.overload import Overload
@@ -82,14 +82,14 @@ async def recorders(server: NatsServer, tmp_path: Path, monkeypatch: pytest.Monk
     monkeypatch.setattr(shared_cluster, "WARM_S", 0.0)
     monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {**DELAYS_S, "incident": 0.0})
     (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
-    made = Recorders(SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock()))
+    made = Recorders(SimulatedCluster(Simulation(seed=7, nodes=3, is_stable=True), now_ns=make_clock()))
     monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", made.deliver)
     gateway = Gateway({"": made.nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
     async with gateway.serving():
         addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
         for name in "abc":
             config = ClusterConfig("orders", addresses, Credentials("admin", "admin123"), saved_id=name)
-            access = NatsAccess((f"nats://127.0.0.1:{server.port}",))
+            access = NatsConfig((f"nats://127.0.0.1:{server.port}",))
             (cluster,) = Coordinator(access, [config], SettingsFile(tmp_path), name).clusters.values()
             made.tasks[cluster] = asyncio.create_task(cluster.run())
         try:

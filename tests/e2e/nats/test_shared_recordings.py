@@ -20,8 +20,8 @@ from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.service.recorder.nats import recordings
-from helios_desktop.service.recorder.nats.access import NatsAccess
 from helios_desktop.service.recorder.nats.client import NatsConnection
+from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, _name_of
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
@@ -37,7 +37,7 @@ ORDERS = "helios-orders"
 
 @pytest.fixture
 async def nats(server: NatsServer) -> AsyncIterator[NatsConnection]:
-    connection = NatsConnection(NatsAccess((f"nats://127.0.0.1:{server.port}",)), allows_plain_text=False)
+    connection = NatsConnection(NatsConfig((f"nats://127.0.0.1:{server.port}",)), allows_plain_text=False)
     await connection.open()
     yield connection
     await connection.close()

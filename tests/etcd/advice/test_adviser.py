@@ -20,8 +20,8 @@ from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.storage import space
 from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import three_live
 from tests.support.incidents import steps_for
+from tests.support.reducer_driver import three_live
 
 
 @pytest.mark.slow

@@ -2,8 +2,8 @@
 
 import pytest
 
+from helios_desktop.core.model.member_report import Capabilities
 from helios_desktop.core.model.observation import ToolAccess
-from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.etcd.live.etcdctl import advice_programs, etcdctl_options, with_user
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from helios_desktop.core.model.report import DiskWrites
+from helios_desktop.core.model.member_report import DiskWrites
 from helios_desktop.etcd.live.metrics import (
     FAILED,
     QUOTA,

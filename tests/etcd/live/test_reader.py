@@ -2,8 +2,8 @@
 
 import pytest
 
+from helios_desktop.core.model.member_report import Alarm, Contact, Restart, Role
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.model.report import Alarm, Contact, Restart, Role
 from helios_desktop.etcd.live.metrics import RECEIVED, Scrape
 from helios_desktop.etcd.live.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
 from helios_protocol.messages import PeerChange

@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.event import LeaderChange
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.messages import PeerChange
 from tests.support.etcd.captures import played, state_at
 

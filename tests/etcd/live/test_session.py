@@ -10,7 +10,7 @@ from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 
 from helios_desktop.core.alerts.conditions import find_conditions
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Phase, tick
@@ -78,7 +78,7 @@ async def test_slowdown_makes_polls_rarer_and_is_folded() -> None:
         await watched.more_statuses(12)
     times_ns = [observation.received_ns for observation in watched.observations if observation.source == STATUS]
     assert times_ns[-1] - times_ns[0] > 18 * NS // 50  # see `short_periods`
-    (observer,) = fold(ClusterState(), watched.observations[0])[0].observers.values()
+    (observer,) = apply_observation(ClusterState(), watched.observations[0])[0].observers.values()
     assert observer.capabilities.status_period_ns == 2 * NS
     assert observer.capabilities.slowdown == 2
 
@@ -219,7 +219,7 @@ async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool)
             await watched.until(lambda: watched.phases[-1] == (Phase.BACKOFF, Cause.REFUSED))
     state = watched.state
     for _second in range(10):
-        state, _events = fold(state, tick(state.now_ns + NS))
+        state, _events = apply_observation(state, tick(state.now_ns + NS))
     [condition] = find_conditions(state).conditions
     assert condition.severity is Severity.CRITICAL
     for text in (condition.text, f"{state.health.headline} {state.health.detail}"):

@@ -14,7 +14,7 @@ from hypothesis.stateful import Bundle, RuleBasedStateMachine, invariant, multip
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, Account, AccountRole, LoginFailure
 from helios_gateway.accounts.auth import MAX_CLOCK_SKEW_S, AuthService, SessionState, TokenLifetimes
 from helios_gateway.metrics.counters import Metrics
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_system.tasks import in_background
 from tests.gateway.seconds_clock import SecondsClock
 from tests.support.tokens import encoded
@@ -62,17 +62,17 @@ def auth(clock: SecondsClock) -> AuthService:
     return AuthService(DEMO_ACCOUNTS, now_s=clock)
 
 
-async def log_in(auth: AuthService, username: str = "admin", password: str = "admin123") -> LoginAnswer:  # noqa: S107 - the guide's demo login
+async def log_in(auth: AuthService, username: str = "admin", password: str = "admin123") -> LoginResponse:  # noqa: S107 - the guide's demo login
     answer = await auth.log_in(username, password)
-    assert isinstance(answer, LoginAnswer)
+    assert isinstance(answer, LoginResponse)
     return answer
 
 
-def sid_of(answer: LoginAnswer) -> str:
+def sid_of(answer: LoginResponse) -> str:
     return str(jwt.decode(answer.token, options={"verify_signature": False})["sid"])
 
 
-def refreshed(auth: AuthService, answer: LoginAnswer) -> LoginAnswer | None:
+def refreshed(auth: AuthService, answer: LoginResponse) -> LoginResponse | None:
     assert answer.refresh_token is not None
     return auth.refresh(answer.refresh_token)
 
@@ -435,7 +435,7 @@ class Known:
     refresh_until_s: float = 0.0
     is_ended: bool = False
 
-    def take(self, answer: LoginAnswer, now_s: float) -> str:
+    def take(self, answer: LoginResponse, now_s: float) -> str:
         """Record new tokens, and return the refresh token."""
         assert answer.refresh_token is not None
         self.tokens.append((answer.token, int(now_s) + LIFETIMES.life_s))

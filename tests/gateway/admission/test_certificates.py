@@ -111,7 +111,7 @@ class Secure:
 
 @pytest.fixture
 async def secure(authority: Authority, certificates: Certificates) -> AsyncIterator[Secure]:
-    cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: 1_800_000_000_000_000_000)
+    cluster = SimulatedCluster(Simulation(seed=1, is_stable=True), now_ns=lambda: 1_800_000_000_000_000_000)
     limits = Limits(header_s=2.0)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=limits, tls=certificates.context))
     connector = aiohttp.TCPConnector(ssl=authority.trust)
@@ -130,7 +130,7 @@ async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.
 async def test_unfinished_tls_handshakes_count_against_the_address_limit(
     authority: Authority, certificates: Certificates, caplog: pytest.LogCaptureFixture
 ) -> None:
-    cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: 1_800_000_000_000_000_000)
+    cluster = SimulatedCluster(Simulation(seed=1, is_stable=True), now_ns=lambda: 1_800_000_000_000_000_000)
     limits = Limits(header_s=2.0, connections=12, connections_per_address=8)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=limits, tls=certificates.context))
     async with gateway.serving():

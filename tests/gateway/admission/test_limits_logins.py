@@ -13,7 +13,7 @@ from helios_gateway.accounts.account_database import AccountDatabase, AccountFil
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, AccountRole, LoginFailure, Passwords
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.metrics.counters import Metrics
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from tests.gateway.admission.clients import log_in, logged, witness
 from tests.gateway.seconds_clock import SecondsClock
 from tests.support.gateway import SLOW, serving
@@ -94,18 +94,18 @@ async def test_login_from_a_known_address_does_not_queue_behind_strangers() -> N
     guesses = ClientLimits(replace(SLOW, logins_waiting=1), Metrics(), DEMO_ACCOUNTS).login_throttle
     is_over = asyncio.Event()
 
-    async def succeed() -> LoginAnswer:
-        return LoginAnswer("token")
+    async def succeed() -> LoginResponse:
+        return LoginResponse("token")
 
     async def hang() -> LoginFailure:
         await is_over.wait()
         return LoginFailure.WRONG
 
-    assert isinstance(await guesses.attempt("ada", "198.51.100.7", succeed), LoginAnswer)
+    assert isinstance(await guesses.attempt("ada", "198.51.100.7", succeed), LoginResponse)
     strangers = [asyncio.create_task(guesses.attempt("ada", f"192.0.2.{last}", hang)) for last in range(3)]
     await asyncio.sleep(0)
     assert isinstance(await guesses.attempt("ada", "192.0.2.9", succeed), web.Response)
-    assert isinstance(await guesses.attempt("ada", "198.51.100.7", succeed), LoginAnswer)
+    assert isinstance(await guesses.attempt("ada", "198.51.100.7", succeed), LoginResponse)
     is_over.set()
     await asyncio.gather(*strangers)
 

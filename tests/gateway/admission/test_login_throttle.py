@@ -14,7 +14,7 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.admission.login_throttle import LoginThrottle
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 
 
 class Attacked:
@@ -43,10 +43,10 @@ class Attacked:
     async def logs_in(self, address: str) -> bool:
         """Return whether the right password is accepted."""
 
-        async def accept() -> LoginAnswer:
-            return LoginAnswer("token")
+        async def accept() -> LoginResponse:
+            return LoginResponse("token")
 
-        return isinstance(await self._throttle.attempt("ada", rate_key(address), accept), LoginAnswer)
+        return isinstance(await self._throttle.attempt("ada", rate_key(address), accept), LoginResponse)
 
 
 @pytest.fixture

@@ -26,7 +26,7 @@ from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.topics import Topic
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.gateway import Served, serving
-from tests.support.guide_messages import UNSUBSCRIBE_FRAME
+from tests.support.spec_messages import UNSUBSCRIBE_FRAME
 from tests.support.waiting import until
 
 Message = dict[str, Any]
@@ -83,7 +83,7 @@ def seen() -> Seen:
 
 
 async def _look(seen: Seen) -> None:
-    cluster = SimulatedCluster(Simulation(seed=3, is_calm=True), now_ns=lambda: 1_800_000_000_000_000_000)
+    cluster = SimulatedCluster(Simulation(seed=3, is_stable=True), now_ns=lambda: 1_800_000_000_000_000_000)
     limits = Limits(status_s=0.05, latency_s=0.05, uptime_s=0.05)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=limits))
     async with gateway.serving(), aiohttp.ClientSession(gateway.ports["node1"].url) as http, asyncio.timeout(60):

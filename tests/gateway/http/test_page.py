@@ -64,7 +64,7 @@ class NamedByAnAttacker(WatchedSimulation):
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest) -> WatchedSimulation:
     kind = getattr(request, "param", WatchedSimulation)
-    made: WatchedSimulation = kind(Simulation(seed=7, is_calm=True), now_ns=time.time_ns)
+    made: WatchedSimulation = kind(Simulation(seed=7, is_stable=True), now_ns=time.time_ns)
     return made
 
 
@@ -76,7 +76,7 @@ def route() -> Route:
 @pytest.fixture
 async def page(cluster: WatchedSimulation, route: Route, tmp_path: Path) -> AsyncIterator[Page]:
     """The page of a gateway, before the login."""
-    billing = WatchedSimulation(Simulation(seed=7, nodes=1, is_calm=True), now_ns=time.time_ns)
+    billing = WatchedSimulation(Simulation(seed=7, nodes=1, is_stable=True), now_ns=time.time_ns)
     gateway = Gateway({"orders": cluster, "billing": billing}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with (
         gateway.serving(),

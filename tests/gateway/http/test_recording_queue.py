@@ -10,7 +10,7 @@ import aiohttp
 import pytest
 
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
-from helios_gateway.backend import Extras
+from helios_gateway.backend import BackendExtensions
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.http import recording_queue, rest
 from helios_gateway.http.recording_queue import MAX_PER_LOGIN, QueueFullError, RecordingQueue
@@ -57,8 +57,8 @@ class Fetcher:
 
 @pytest.fixture
 async def fetcher() -> AsyncIterator[Fetcher]:
-    cluster = ThreeParts(Simulation(seed=1, nodes=1, is_calm=True), now_ns=time.time_ns)
-    cluster.files, cluster.extras = [], Extras(write_recording=cluster.write_recording)
+    cluster = ThreeParts(Simulation(seed=1, nodes=1, is_stable=True), now_ns=time.time_ns)
+    cluster.files, cluster.extras = [], BackendExtensions(write_recording=cluster.write_recording)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with gateway.serving(), aiohttp.ClientSession(gateway.ports["node1"].url) as http:
         yield Fetcher(http, await log_in(gateway.ports["node1"].url), cluster.files)

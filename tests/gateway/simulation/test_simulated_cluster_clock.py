@@ -76,7 +76,7 @@ async def test_events_of_a_long_step_have_the_time_at_which_it_was_computed() ->
 )
 async def test_past_events_keep_their_time_when_the_wall_clock_jumps(jump_s: int, stall_s: float) -> None:
     now_ns = 1_800_000_000 * S
-    cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: now_ns)
+    cluster = SimulatedCluster(Simulation(seed=1, is_stable=True), now_ns=lambda: now_ns)
 
     def run_5_seconds() -> None:
         nonlocal now_ns

@@ -14,7 +14,15 @@ from msgspec.structs import replace
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS, LoginFailure
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission.limits import Limits
-from helios_gateway.backend import MAIN_NODE, Audience, Extras, Interruption, NodeEvent, Stream, StreamMessage
+from helios_gateway.backend import (
+    MAIN_NODE,
+    Audience,
+    BackendExtensions,
+    Interruption,
+    NodeEvent,
+    Stream,
+    StreamMessage,
+)
 from helios_gateway.metrics.counters import Metrics
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
@@ -82,8 +90,8 @@ class _Bench:
         self.news = _News()
         self.ticker = _Ticker()
         self.metrics = Metrics()
-        cluster = SimulatedCluster(Simulation(seed=1, is_calm=True), now_ns=lambda: 0)
-        cluster.extras = Extras((self.news, self.ticker), on_demand=lambda: self.demands.append(self.second))
+        cluster = SimulatedCluster(Simulation(seed=1, is_stable=True), now_ns=lambda: 0)
+        cluster.extras = BackendExtensions((self.news, self.ticker), on_demand=lambda: self.demands.append(self.second))
         self.hub = Hub(cluster, auth, Envelopes("boot", lambda: 0), limits, self.metrics)
         self.tasks = [asyncio.create_task(self.hub.run())]
 

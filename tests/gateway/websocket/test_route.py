@@ -18,7 +18,7 @@ from tests.gateway.admission.clients import TOPICS
 from tests.support.gateway import SLOW, Served, next_of, ping, serving
 from tests.support.waiting import until
 
-GUIDE_DATA = {
+SPEC_DATA = {
     "status": {
         "node_id": str,
         "state": str,
@@ -34,7 +34,7 @@ GUIDE_DATA = {
     "snapshot": {"index": int, "term": int, "size_bytes": int, "duration_ms": int},
     "error": {"error": str, "node_stopped": bool},
 }
-GUIDE_DATA["status_update"] = GUIDE_DATA["status"]
+SPEC_DATA["status_update"] = SPEC_DATA["status"]
 QUICK = Limits(status_s=0.05, latency_s=0.05, uptime_s=0.05, sweep_s=0.02)
 
 
@@ -43,7 +43,7 @@ def subscribe(**wanted: object) -> str:
 
 
 async def test_messages_have_the_documented_keys_and_types() -> None:
-    async with serving(seed=3, is_calm=True, limits=QUICK, speed=50.0) as served:
+    async with serving(seed=3, is_stable=True, limits=QUICK, speed=50.0) as served:
         seen: dict[str, dict[str, Any]] = {}
 
         async def collect(ws: aiohttp.ClientWebSocketResponse[bool]) -> None:
@@ -62,7 +62,7 @@ async def test_messages_have_the_documented_keys_and_types() -> None:
         await served.fault(fault="transfer")
         await served.fault(fault="step", seconds=5)
         await served.fault(fault="stop", node="node3")
-        wanted = {*GUIDE_DATA, "latency", "custom_metrics", "pong"}
+        wanted = {*SPEC_DATA, "latency", "custom_metrics", "pong"}
         await until(lambda: seen.keys() == wanted)
         for reader in readers:
             reader.cancel()
@@ -72,8 +72,8 @@ async def test_messages_have_the_documented_keys_and_types() -> None:
             {"data"} if message_type == "pong" else set()
         )
         assert set(message) == keys
-        if message_type in GUIDE_DATA:
-            assert {key: type(value) for key, value in message["data"].items()} == GUIDE_DATA[message_type]
+        if message_type in SPEC_DATA:
+            assert {key: type(value) for key, value in message["data"].items()} == SPEC_DATA[message_type]
     latency = seen["latency"]["data"]
     assert set(latency) == {"aggregated", "peers"}
     guide_keys = {"count", "avg_value_ms", "min_value_ms", "max_value_ms"}

@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.qt.alerts.alerting import Alerting
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
@@ -22,7 +22,7 @@ from tests.support.qt.app import Start, open_window, program_in
 
 
 @pytest.fixture
-async def program(tmp_path: Path) -> AsyncIterator[Program]:
+async def program(tmp_path: Path) -> AsyncIterator[ClusterManager]:
     """Give a program on folders of its own, without a keyring."""
     made = program_in(tmp_path)
     yield made
@@ -30,7 +30,9 @@ async def program(tmp_path: Path) -> AsyncIterator[Program]:
 
 
 @pytest.fixture
-async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
+async def host(
+    qapp: QApplication, program: ClusterManager, settings: QSettings, tmp_path: Path
+) -> AsyncIterator[WindowHost]:
     """Give the host of its window, which is open and empty."""
     async with open_window(qapp, program, settings, tmp_path) as host:
         yield host

@@ -14,11 +14,11 @@ from PySide6.QtWidgets import QApplication, QLabel
 from helios_desktop.core.alerts.mutes import Mutes
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.monitor.recorded import notification_log_of
+from helios_desktop.core.monitor.journaling import notification_log_of
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.alert_controller import AlertController
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.alerts.faults import lose_leader, recover, wait
@@ -34,7 +34,7 @@ pytestmark = pytest.mark.slow
 class WindowDriver(NamedTuple):
     """A program, its window, and its alerts."""
 
-    program: Program
+    program: ClusterManager
     host: WindowHost
     telling: AlertController
 
@@ -47,7 +47,7 @@ class WindowDriver(NamedTuple):
 
 @pytest.fixture
 async def driver(
-    qapp: QApplication, program: Program, host: WindowHost, monkeypatch: pytest.MonkeyPatch
+    qapp: QApplication, program: ClusterManager, host: WindowHost, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[WindowDriver]:
     """Return the alerts of a program, on a desktop without notifications."""
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")

@@ -7,15 +7,15 @@ import pytest
 
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.example import write_example
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, add_to_fleet, open_cluster
-from tests.support.fold_driver import STOPPED
 from tests.support.qt.steps import arrived
 from tests.support.qt.user import choose_action, click, press
 from tests.support.recordings import go_on, written
+from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -24,7 +24,7 @@ LIVE = ("Demo [DEMO] · Helios", "Pause")
 
 
 @pytest.fixture
-async def window(recorded: FakeCluster, host: WindowHost, program: Program) -> AsyncIterator[MainWindow]:
+async def window(recorded: FakeCluster, host: WindowHost, program: ClusterManager) -> AsyncIterator[MainWindow]:
     """Give a window that shows the first of two open clusters, which has had an election."""
     for fake in (recorded, FakeCluster(name="Other", environment="")):
         add_to_fleet(program.fleet, open_cluster(fake.monitor))

@@ -3,8 +3,8 @@
 import pytest
 
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.demo.past import CRASH_S
-from helios_desktop.qt.app.program import Program
+from helios_desktop.demo.seed_history import CRASH_S
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_protocol.timestamps import NS
 from tests.support.qt.graphs import drawn, samples
@@ -15,7 +15,9 @@ from tests.tiers import slow_except
 
 
 @pytest.mark.parametrize("seed", slow_except(range(10), 0))
-async def test_stopped_leader_election_and_spike_are_in_view(host: WindowHost, program: Program, seed: int) -> None:
+async def test_stopped_leader_election_and_spike_are_in_view(
+    host: WindowHost, program: ClusterManager, seed: int
+) -> None:
     program.demo_options = DemoOptions(seed=seed, has_past=True)
     host.window.resize(1_280, 800)
     await host.start_demo()
@@ -33,7 +35,7 @@ async def test_stopped_leader_election_and_spike_are_in_view(host: WindowHost, p
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
-async def test_one_click_on_the_spike_names_its_fault(host: WindowHost, program: Program, seed: int) -> None:
+async def test_one_click_on_the_spike_names_its_fault(host: WindowHost, program: ClusterManager, seed: int) -> None:
     program.demo_options = DemoOptions(seed=seed, has_past=True)
     window = host.window
     charts = host.window.panels.charts
@@ -59,7 +61,7 @@ async def test_one_click_on_the_spike_names_its_fault(host: WindowHost, program:
 
 
 @pytest.mark.slow
-async def test_graphs_stay_full_and_keep_the_faults_for_a_minute(host: WindowHost, program: Program) -> None:
+async def test_graphs_stay_full_and_keep_the_faults_for_a_minute(host: WindowHost, program: ClusterManager) -> None:
     program.demo_options = DemoOptions(seed=0, has_past=True)
     view = host.window.view
     charts = host.window.panels.charts

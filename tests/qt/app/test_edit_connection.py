@@ -21,17 +21,17 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.second_launch import _open_forwarded_cluster
 from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile
 from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.connect.config_builder import make_config
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connect_form import ConnectForm
-from helios_desktop.qt.connect.targets import make_config
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.guide_server import PASSWORD, USERNAME, GuideServer, guide_server
 from tests.support.qt.app import Start, export
 from tests.support.qt.user import answer, choose, choose_in, click, fill, opened, scroll_and_click
+from tests.support.spec_server import PASSWORD, USERNAME, SpecServer, spec_server
 from tests.support.trust import pem_file, server_tls
 from tests.support.waiting import until
 
@@ -52,7 +52,7 @@ async def keyring() -> Secrets:
 class Site:
     """A gateway that requires a client certificate, and a saved cluster that works with it."""
 
-    server: GuideServer
+    server: SpecServer
     cluster: SavedCluster
 
 
@@ -73,7 +73,7 @@ def accepted_sockets(monkeypatch: pytest.MonkeyPatch) -> list[socket.socket]:
 
 @pytest.fixture
 async def site(
-    program: Program, accepted_sockets: list[socket.socket], monkeypatch: pytest.MonkeyPatch
+    program: ClusterManager, accepted_sockets: list[socket.socket], monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Site]:
     authority = trustme.CA()
     client = authority.issue_cert("client")
@@ -85,7 +85,7 @@ async def site(
     for variable in ("HOME", "USERPROFILE"):
         monkeypatch.setenv(variable, str(ca_file.parent))
 
-    async with guide_server(tls=tls) as server:
+    async with spec_server(tls=tls) as server:
         cluster = SavedCluster(
             id="prod",
             name="prod",
@@ -301,7 +301,7 @@ async def test_new_host_gets_the_stored_password_only_after_approval(
 @pytest.mark.parametrize("name", ["", "orders"])
 async def test_unsaved_cluster_keeps_its_history_at_another_address(start: Start, last: SessionFile, name: str) -> None:
     leave_open(UNREACHABLE, last)
-    async with guide_server() as server:
+    async with spec_server() as server:
         server.has_login = False
         async with start() as window:
             dialog = await edit(window)
@@ -367,7 +367,9 @@ async def test_edited_file_needs_approval_once(start: Start, last: SessionFile, 
 
 
 @pytest.mark.parametrize("button", ["Send", "Cancel"])
-async def test_second_launch_asks_for_new_host(host: WindowHost, program: Program, site: Site, button: str) -> None:
+async def test_second_launch_asks_for_new_host(
+    host: WindowHost, program: ClusterManager, site: Site, button: str
+) -> None:
     await host.connect(make_config(site.cluster, LOGIN))
     await until(lambda: shows_leader(host.window))
     monitor = monitor_of(host.window)
@@ -392,7 +394,7 @@ async def overridden(host: WindowHost, site: Site) -> SavedCluster:
 
 
 @pytest.mark.usefixtures("overridden")
-async def test_second_launch_keeps_options(host: WindowHost, program: Program, site: Site) -> None:
+async def test_second_launch_keeps_options(host: WindowHost, program: ClusterManager, site: Site) -> None:
     await until(lambda: shows_leader(host.window))
 
     await _open_forwarded_cluster(SourceOptions(name="prod", insecure_skip_tls_verify=True), program, host)
@@ -401,7 +403,7 @@ async def test_second_launch_keeps_options(host: WindowHost, program: Program, s
     assert host.window.panels.banner.text.startswith("Options ignored")
 
 
-async def test_second_launch_during_outage_keeps_login(host: WindowHost, program: Program) -> None:
+async def test_second_launch_during_outage_keeps_login(host: WindowHost, program: ClusterManager) -> None:
     cluster = SavedCluster(id="db", name="db", addresses=("etcd://127.0.0.1:1",), username=USERNAME)
     host.saved_clusters.save(cluster)
     await host.connect(make_config(cluster, LOGIN))
@@ -471,7 +473,7 @@ async def test_warning_about_another_cluster_stays_after_an_edit(start: Start, l
 @pytest.mark.parametrize("name", ["", "orders"])
 async def test_mute_survives_another_address_and_a_restart(start: Start, last: SessionFile, name: str) -> None:
     leave_open(UNREACHABLE, last)
-    async with guide_server() as server:
+    async with spec_server() as server:
         server.has_login = False
         async with start() as window:
             await until(lambda: window.view.live)
@@ -484,7 +486,7 @@ async def test_mute_survives_another_address_and_a_restart(start: Start, last: S
             await until(window.panels.header.unmute.isVisible)
 
 
-def form_cluster(servers: Sequence[GuideServer], leader: GuideServer, term: int) -> None:
+def form_cluster(servers: Sequence[SpecServer], leader: SpecServer, term: int) -> None:
     """Make these servers the members."""
     nodes = [server.status["node_id"] for server in servers]
     for node, server in zip(nodes, servers, strict=True):
@@ -493,17 +495,17 @@ def form_cluster(servers: Sequence[GuideServer], leader: GuideServer, term: int)
     leader.status["state"] = "Leader"
 
 
-async def until_healthy(window: MainWindow, servers: Sequence[GuideServer]) -> None:
+async def until_healthy(window: MainWindow, servers: Sequence[SpecServer]) -> None:
     nodes = {server.status["node_id"] for server in servers}
     await until(lambda: all(len(server.sockets) == 1 for server in servers))
     await until(lambda: window.view.health.level is Health.HEALTHY and window.view.state.members.keys() == nodes)
 
 
 @pytest.fixture
-async def servers() -> AsyncIterator[list[GuideServer]]:
+async def servers() -> AsyncIterator[list[SpecServer]]:
     """Give six gateways, of which the first three form a cluster."""
     async with AsyncExitStack() as stack:
-        gateways = [await stack.enter_async_context(guide_server()) for _ in range(6)]
+        gateways = [await stack.enter_async_context(spec_server()) for _ in range(6)]
         for number, gateway in enumerate(gateways, start=1):
             gateway.status["node_id"] = f"node{number}"
         form_cluster(gateways[:3], leader=gateways[2], term=5)
@@ -511,7 +513,7 @@ async def servers() -> AsyncIterator[list[GuideServer]]:
 
 
 async def test_user_corrects_a_typo_changes_the_password_and_replaces_each_node(
-    start: Start, servers: list[GuideServer], tmp_path: Path
+    start: Start, servers: list[SpecServer], tmp_path: Path
 ) -> None:
     members = servers[:3]
     first, second, third = (server.url for server in members)

@@ -10,9 +10,9 @@ from helios_desktop.qt.app.session_restore import LastCluster, LastSession, Sess
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.guide_server import PASSWORD, USERNAME, guide_server
 from tests.support.qt.app import Start
 from tests.support.qt.user import click, fill, press
+from tests.support.spec_server import PASSWORD, USERNAME, spec_server
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -35,7 +35,7 @@ async def sign_in(window: MainWindow, name: str) -> None:
 async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
     start: Start, last: SessionFile, tmp_path: Path, name: str
 ) -> None:
-    async with guide_server() as server, guide_server() as other:
+    async with spec_server() as server, spec_server() as other:
         cluster = SavedCluster(id=name, name=name, addresses=(server.url,), username=USERNAME)
         if name:
             SavedClusters(tmp_path).save(cluster)
@@ -63,12 +63,12 @@ async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
             )
             assert button.topics == ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}
             window.resize(window.minimumSize())
-            window.pacer.refresh()
+            window.throttle.refresh()
             assert button.text() == f"{len(Topic) - 2} of {len(Topic)}"
 
 
 async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: SessionFile) -> None:
-    async with guide_server() as one, guide_server() as two:
+    async with spec_server() as one, spec_server() as two:
         first, second = (server.url.removeprefix("http://") for server in (one, two))
         clusters = (SavedCluster(id="", name="", addresses=(server.url,), username=USERNAME) for server in (one, two))
         last.write(LastSession(tuple(map(LastCluster, clusters))))

@@ -18,22 +18,22 @@ from helios_desktop.qt.status.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
 from tests.support.qt.app import plain, timeline
 from tests.support.qt.user import click, fill, opened
+from tests.support.spec_server import EXAMPLES, PASSWORD, USERNAME, SpecServer, message_text, spec_server
 from tests.support.waiting import until
 
 LOGIN = Credentials(USERNAME, PASSWORD)
 
 
 @pytest.fixture
-async def server(host: WindowHost) -> AsyncIterator[GuideServer]:
-    async with guide_server() as started:
+async def server(host: WindowHost) -> AsyncIterator[SpecServer]:
+    async with spec_server() as started:
         yield started
 
 
 async def connect(
-    host: WindowHost, server: GuideServer, credentials: Credentials = LOGIN, saved_id: str = ""
+    host: WindowHost, server: SpecServer, credentials: Credentials = LOGIN, saved_id: str = ""
 ) -> Monitor:
     await host.connect(ClusterConfig("guide", parse_addresses(server.url), credentials, saved_id=saved_id))
     assert host.window.view.live is not None
@@ -45,7 +45,7 @@ def says(host: WindowHost, text: str) -> Callable[[], bool]:
 
 
 @pytest.fixture
-async def monitor(host: WindowHost, server: GuideServer) -> Monitor:
+async def monitor(host: WindowHost, server: SpecServer) -> Monitor:
     connected = await connect(host, server)
     await until(says(host, "node1 is leader in term 5"))
     return connected
@@ -53,7 +53,7 @@ async def monitor(host: WindowHost, server: GuideServer) -> Monitor:
 
 @pytest.mark.slow
 async def test_not_connected_counts_from_the_end_of_the_connection(
-    host: WindowHost, server: GuideServer, monitor: Monitor
+    host: WindowHost, server: SpecServer, monitor: Monitor
 ) -> None:
     await server.stop()
     await until(lambda: monitor.state.gaps != () and says(host, "Not connected")())
@@ -65,7 +65,7 @@ async def test_not_connected_counts_from_the_end_of_the_connection(
 
 
 async def test_election_during_a_gap_happened_by_the_reconnect(
-    host: WindowHost, server: GuideServer, monitor: Monitor
+    host: WindowHost, server: SpecServer, monitor: Monitor
 ) -> None:
     await server.stop()
     await until(says(host, "Not connected"))
@@ -77,7 +77,7 @@ async def test_election_during_a_gap_happened_by_the_reconnect(
 
 @pytest.mark.slow
 async def test_card_follows_state_changes_without_statuses(
-    host: WindowHost, server: GuideServer, monitor: Monitor
+    host: WindowHost, server: SpecServer, monitor: Monitor
 ) -> None:
     cards = host.window.panels.nodes.cards
     monitor.subscribe(frozenset({Topic.STATE_CHANGES, Topic.PEER_CHANGES}))
@@ -101,13 +101,13 @@ async def test_card_of_a_member_without_an_address_asks_for_it_again(host: Windo
 
 
 @pytest.mark.slow
-async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: GuideServer, monitor: Monitor) -> None:
+async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: SpecServer, monitor: Monitor) -> None:
     window = host.window
     banner = host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
     await until(lambda: "Failed to retrieve" in timeline(window) and banner.add.isVisible())
     journal = monitor.recording_path
-    async with guide_server() as second:
+    async with spec_server() as second:
         second.status |= {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}
         banner.addresses.setText(second.url)
         click(banner.add)
@@ -117,9 +117,9 @@ async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: Guid
 
 
 @pytest.mark.slow
-async def test_address_of_a_removed_member_can_be_dropped(host: WindowHost, server: GuideServer) -> None:
+async def test_address_of_a_removed_member_can_be_dropped(host: WindowHost, server: SpecServer) -> None:
     banner = host.window.panels.banner
-    async with guide_server() as second:
+    async with spec_server() as second:
         second.status |= {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}
         await host.connect(ClusterConfig("guide", parse_addresses(f"{server.url},{second.url}"), LOGIN))
         await until(says(host, "The state of node3 is unknown"))
@@ -135,7 +135,7 @@ async def test_address_of_a_removed_member_can_be_dropped(host: WindowHost, serv
 @pytest.mark.slow
 async def test_successful_login_logs_no_failure(monitor: Monitor, caplog: pytest.LogCaptureFixture) -> None:
     warnings = (record for record in caplog.get_records("setup") if record.levelno >= logging.WARNING)
-    assert not [record.message for record in warnings if record.module != "pacer"]  # a busy machine has slow frames
+    assert not [record.message for record in warnings if record.module != "throttle"]  # a busy machine has slow frames
 
 
 @pytest.mark.slow
@@ -145,7 +145,7 @@ async def test_successful_login_logs_no_failure(monitor: Monitor, caplog: pytest
     ids=["expired", "opaque"],
 )
 async def test_refused_token_does_not_blame_the_password(
-    host: WindowHost, server: GuideServer, token: str, sentence: str
+    host: WindowHost, server: SpecServer, token: str, sentence: str
 ) -> None:
     await connect(host, server, Credentials(token=token))
     await until(says(host, sentence))
@@ -154,14 +154,14 @@ async def test_refused_token_does_not_blame_the_password(
 @pytest.mark.slow
 @pytest.mark.parametrize("credentials", [Credentials(), LOGIN])
 async def test_server_without_authentication_works(
-    host: WindowHost, server: GuideServer, credentials: Credentials
+    host: WindowHost, server: SpecServer, credentials: Credentials
 ) -> None:
     server.has_login = False
     await connect(host, server, credentials)
     await until(says(host, "node1 is leader in term 5"))
 
 
-async def test_server_that_requires_a_login_opens_the_dialog(host: WindowHost, server: GuideServer) -> None:
+async def test_server_that_requires_a_login_opens_the_dialog(host: WindowHost, server: SpecServer) -> None:
     await connect(host, server, Credentials())
     dialog = await opened(host.window, ConnectDialog)
     click(dialog.accept_button)
@@ -172,7 +172,7 @@ async def test_server_that_requires_a_login_opens_the_dialog(host: WindowHost, s
 
 @pytest.mark.slow
 async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
-    host: WindowHost, server: GuideServer, monitor: Monitor
+    host: WindowHost, server: SpecServer, monitor: Monitor
 ) -> None:
     first, second = (message_text("error", {"error": text}) for text in ("first", "second"))
     await server.send(f"{first}\r\n{second}\n")
@@ -184,7 +184,7 @@ async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
 
 @pytest.mark.slow
 async def test_what_is_not_understood_is_counted_in_the_top_bar(
-    host: WindowHost, server: GuideServer, monitor: Monitor
+    host: WindowHost, server: SpecServer, monitor: Monitor
 ) -> None:
     await server.send("{")
     await server.push("rebalance", {})
@@ -196,7 +196,7 @@ async def test_what_is_not_understood_is_counted_in_the_top_bar(
 @pytest.mark.slow
 @pytest.mark.parametrize(("saved_id", "keeps_password"), [("prod", True), ("", False)])
 async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
-    host: WindowHost, server: GuideServer, saved_id: str, keeps_password: bool
+    host: WindowHost, server: SpecServer, saved_id: str, keeps_password: bool
 ) -> None:
     monitor = await connect(host, server, saved_id=saved_id)
     await until(says(host, "node1 is leader in term 5"))
@@ -224,7 +224,7 @@ async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
 @pytest.mark.slow
 @pytest.mark.parametrize("is_paused", [False, True], ids=["header", "banner"])
 async def test_reconnect_now_opens_the_socket_without_waiting_for_the_backoff(
-    host: WindowHost, server: GuideServer, monkeypatch: pytest.MonkeyPatch, is_paused: bool
+    host: WindowHost, server: SpecServer, monkeypatch: pytest.MonkeyPatch, is_paused: bool
 ) -> None:
     for limit in ("FIRST_BACKOFF_S", "MAX_BACKOFF_S"):
         monkeypatch.setattr(retry, limit, 86_400.0)

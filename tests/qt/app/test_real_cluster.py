@@ -17,7 +17,7 @@ from helios_desktop.core.export.formats import Format
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.window_host import WindowHost
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from tests.support.example_cluster import Example, running_example
 from tests.support.qt.app import export, plain, timeline
 from tests.support.waiting import until

@@ -12,7 +12,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster, SavedCluster
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import MAX_ATTEMPTS, LastCluster, LastSession, SessionFile, SessionRestore
 from tests.support.qt.app import program_in
 from tests.support.waiting import until
@@ -35,7 +35,7 @@ class Home:
             self.saved_clusters.save(saved_cluster)
 
     @asynccontextmanager
-    async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[Program, SessionRestore]]:
+    async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[ClusterManager, SessionRestore]]:
         """Start the program without a window, and stop it as closing the window does."""
         program = program_in(self.folder, self.secrets)
         session = SessionRestore(program, self.file)
@@ -54,7 +54,7 @@ def home(tmp_path: Path) -> Home:
     return Home(tmp_path)
 
 
-def names(program: Program) -> list[str]:
+def names(program: ClusterManager) -> list[str]:
     return [cluster.config.name for cluster in program.fleet.opened if cluster.monitor is not None]
 
 

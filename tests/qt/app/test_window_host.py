@@ -18,9 +18,9 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.window_host import WindowHost
-from helios_desktop.qt.clusters.saved_clusters import recent_recordings
+from helios_desktop.qt.clusters.start_page_rows import recent_recordings
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from tests.support.qt.steps import arrived
@@ -43,7 +43,9 @@ async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters
     assert window.pages.currentWidget() is window.panels
 
 
-async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(host: WindowHost, program: Program) -> None:
+async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(
+    host: WindowHost, program: ClusterManager
+) -> None:
     window = host.window
     for name, port in (("a", 9), ("b", 10), ("c", 11)):
         await host.connect(cluster(name, port))
@@ -86,7 +88,7 @@ async def test_example_of_the_start_page_says_what_happened_and_is_no_recent_rec
 
 
 async def test_window_says_that_it_waits_for_the_past_of_the_demo(
-    host: WindowHost, program: Program, monkeypatch: pytest.MonkeyPatch
+    host: WindowHost, program: ClusterManager, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     may_run = asyncio.Event()
     run = program.fleet._run
@@ -155,7 +157,9 @@ async def test_example_is_a_command_too(host: WindowHost) -> None:
 
 
 @pytest.mark.parametrize("later", ["", "The file was saved."])
-async def test_banner_names_the_keyring_until_it_responds(host: WindowHost, program: Program, later: str) -> None:
+async def test_banner_names_the_keyring_until_it_responds(
+    host: WindowHost, program: ClusterManager, later: str
+) -> None:
     banner = host.window.panels.banner
     program.secrets.warn(WAITING)
     assert banner.text == WAITING

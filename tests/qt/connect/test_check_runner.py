@@ -15,10 +15,10 @@ from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.demo.embedded_gateway import embedded_gateway
-from helios_desktop.etcd.choices import ETCD
+from helios_desktop.etcd.connection_types import ETCD
 from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.stored_login import StoredLogin
+from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_system.tasks import Tasks
 from tests.support.fakes import FakeHost
 from tests.support.go_gateway.gateway import FakeGoGateway
@@ -40,7 +40,7 @@ class DialogDriver:
             self.window,
             self.tasks,
             known=known,
-            stored_login=None if known is None else StoredLogin(Credentials()),
+            stored_login=None if known is None else StoredCredentials(Credentials()),
             run_check=run_check or self._run,
         )
         self.form, self.test = self.dialog.form, self.dialog.test

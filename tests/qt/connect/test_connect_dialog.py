@@ -12,13 +12,13 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QDialog, QFileDialog, QLabel, QWidget
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.config.choices import GATEWAY
+from helios_desktop.core.config.connection_types import GATEWAY
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.etcd.choices import ETCD
+from helios_desktop.etcd.connection_types import ETCD
+from helios_desktop.qt.connect.config_builder import make_config
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.stored_login import StoredLogin
-from helios_desktop.qt.connect.targets import make_config
+from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_system.tasks import Tasks
 from tests.support.fakes import FakeHost
 from tests.support.qt import user
@@ -142,7 +142,9 @@ def test_editing_saves_without_signing_in(qtbot: QtBot, host: FakeHost) -> None:
     host.saved_clusters.save(known)
     window = QWidget()
     qtbot.addWidget(window)
-    dialog = ConnectDialog(host.saved_clusters, window, Tasks(), known=known, stored_login=StoredLogin(Credentials()))
+    dialog = ConnectDialog(
+        host.saved_clusters, window, Tasks(), known=known, stored_login=StoredCredentials(Credentials())
+    )
     dialog.show()
     dialog.form.name.clear()
     dialog.accept()

@@ -9,8 +9,8 @@ from PySide6.QtGui import QColor, QFontMetricsF, QImage, QPainter
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.qt.graphs.placed_graph import GraphStyle
-from helios_desktop.qt.style.measures import Measures
+from helios_desktop.qt.graphs.graph_layout import GraphStyle
+from helios_desktop.qt.style.dimensions import Dimensions
 from helios_desktop.qt.style.theme import DARK
 from helios_protocol.timestamps import NS
 
@@ -18,7 +18,7 @@ NAMES = ("a.example.org", "b.example.org")
 WIDTH = 1_000
 SCALE = TimeScale(0, WIDTH * NS, WIDTH)
 """One pixel is one second."""
-STYLE = GraphStyle(DARK, Measures(), TimeStyle.UTC, short_names(NAMES), {}, (), ())
+STYLE = GraphStyle(DARK, Dimensions(), TimeStyle.UTC, short_names(NAMES), {}, (), ())
 
 
 class Text(NamedTuple):

@@ -174,7 +174,7 @@ def test_faults_have_a_bar_and_those_that_lose_no_member_tint_the_plots(panel: G
     def near(*times_s: int) -> object:
         return pytest.approx([place(panel, START_S + at_s).x() for at_s in times_s], abs=4)  # round corners
 
-    leader, faults = (row(picture, number * plot.style.measures.lane) for number in (0, 1))
+    leader, faults = (row(picture, number * plot.style.dimensions.lane) for number in (0, 1))
     assert filled(leader, DARK.accent_fill) == near(5, 40)
     assert [filled(faults, DARK.critical_fill), filled(faults, DARK.warning_fill)] == [
         near(10, 12),

@@ -85,11 +85,11 @@ async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(
     window: MainWindow, live: FakeCluster
 ) -> None:
     report(live, 70)
-    window.pacer.refresh()
-    assert window.view.is_calm
+    window.throttle.refresh()
+    assert window.view.is_stable
     live.now_s += 2
     live.status("node2", commit=104_218)
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert window.view.state.nodes["node2"].lag == 3
     assert text(window, "Lag").startswith("Lag, 3,")
 
@@ -99,7 +99,7 @@ async def test_lag_is_old_without_a_leader(window: MainWindow, live: FakeCluster
     live.now_s += 1
     for node in NODES:
         live.status(node, leader="", term=5)
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert text(window, "Lag").endswith(" old, add graph")
 
 
@@ -167,7 +167,7 @@ async def test_click_on_a_graph_scrolls_the_timeline_to_its_time(window: MainWin
     for number in range(30):
         report(live, 1)
         live.frame("node1", "error", {"message": f"failure {'x' * number}"})
-    window.pacer.refresh()
+    window.throttle.refresh()
     bar = timeline.rows.verticalScrollBar()
     await until(lambda: bar.maximum() > 0)
     user.click(charts, place(charts, early_s))

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from PySide6.QtGui import QImage
 
 from helios_desktop.core.cluster.history.series_store import SeriesStore
-from helios_desktop.core.cluster.state import BlindSpan, ClusterState, LeadershipSpan
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NoDataSpan
 from helios_desktop.core.graphs.lanes import PartKind
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.time_axis import TimeScale
@@ -25,7 +25,7 @@ from tests.support.fakes import FakeCluster
 
 pytestmark = pytest.mark.usefixtures("qapp")
 GUTTER = 100
-MIDDLE = STYLE.measures.lane // 2
+MIDDLE = STYLE.dimensions.lane // 2
 LEADING = ClusterState(leaderships=(LeadershipSpan(NAMES[0], 1, 0),))
 
 
@@ -54,13 +54,13 @@ def test_bars_have_the_words_that_fit_inside_and_the_shortest_fault_is_seen() ->
     assert filled(row(picture, MIDDLE), DARK.critical_fill) == [300, 399, 470, 489, 520, 523]
     assert filled(row(picture, MIDDLE), DARK.warning_fill) == [700, 999]
     top, bottom = filled(column(picture, 200), DARK.accent_fill)
-    assert bottom - top > STYLE.measures.axis
+    assert bottom - top > STYLE.dimensions.axis
     assert {text.middle for text in texts} == {(top + bottom) / 2}
 
 
 def test_nobody_leads_without_a_status() -> None:
     off = Gap("", "topic_off", 800 * NS, topic=Topic.STATUS)
-    picture, texts = paint(replace(LEADING, blind_spans=(BlindSpan(500 * NS, 550 * NS),), off_spans=(off,)))
+    picture, texts = paint(replace(LEADING, blind_spans=(NoDataSpan(500 * NS, 550 * NS),), off_spans=(off,)))
     assert filled(row(picture, MIDDLE), DARK.accent_fill) == [100, 499, 550, 799]
     assert texts[-1].words == "status is turned off"
 

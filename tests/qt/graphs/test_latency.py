@@ -6,8 +6,8 @@ from PySide6.QtWidgets import QComboBox
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.style import measures
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.style import dimensions
+from helios_desktop.qt.view_context import ViewContext
 from helios_protocol.topics import ALL_TOPICS, Topic
 from helios_system.tasks import Tasks
 from tests.support.fakes import NS, START_S, FakeCluster, show
@@ -47,7 +47,7 @@ def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live
 def test_menus_stay_above_the_plot_with_a_large_font(
     panel: GraphsPanel, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, scale: float
 ) -> None:
-    monkeypatch.setattr(measures, "text_scale", lambda: scale)
+    monkeypatch.setattr(dimensions, "text_scale", lambda: scale)
     run(live, 5)
     show(panel.view, live.monitor)
     panel.set_heights(1, 90)

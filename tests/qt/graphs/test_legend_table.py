@@ -17,8 +17,8 @@ from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
 from helios_desktop.core.model.member_colours import MemberColour
+from helios_desktop.qt.graphs.graph_layout import GraphLayout
 from helios_desktop.qt.graphs.legend_table import LegendTable, table_px
-from helios_desktop.qt.graphs.placed_graph import PlacedGraph
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.graphs.sheet import SCALE, STYLE
 from tests.support.qt import user
@@ -47,7 +47,7 @@ def line(name: str) -> GraphLine:
     return GraphLine(name, SeriesKey("peer", name, "p99"))
 
 
-def graph_of(lines: Sequence[GraphLine], peaks: Sequence[float], pointed_ns: int | None = None) -> PlacedGraph:
+def graph_of(lines: Sequence[GraphLine], peaks: Sequence[float], pointed_ns: int | None = None) -> GraphLayout:
     """Return lines that are at 1, except for a peak in second 995. Values above 50 are high."""
     lag = next(known for known in standard_graphs() if known.key == LAG)
     graph = GraphRow(replace(lag, lines=lambda _keys, _state: lines, threshold=50))
@@ -62,7 +62,7 @@ def graph_of(lines: Sequence[GraphLine], peaks: Sequence[float], pointed_ns: int
             [GraphPeriod(0, SCALE.until_ns, state, series)], SCALE, SCALE.until_ns, state, pointed_ns=pointed_ns
         )
     )
-    return PlacedGraph(graph, QRectF(), STYLE._replace(colours=COLOURS))
+    return GraphLayout(graph, QRectF(), STYLE._replace(colours=COLOURS))
 
 
 def cells(table: LegendTable, is_wanted: Callable[[QTableWidgetItem], bool]) -> list[tuple[int, int]]:

@@ -8,8 +8,8 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.notes import Note
+from helios_desktop.qt.graphs.graph_layout import NAME_GAP_PX
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.placed_graph import NAME_GAP_PX
 from helios_desktop.qt.widgets.painting import measure_text
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
@@ -89,7 +89,7 @@ def test_long_labels_of_the_axis_have_room(panel: GraphsPanel, live: FakeCluster
     panel.redraw()
     assert graph(panel).axis.is_log
     shown = drawn(panel).drawn[0]
-    widest = max(measure_text(text, shown.style.measures.axis) for _share, text in shown.ticks())
+    widest = max(measure_text(text, shown.style.dimensions.axis) for _share, text in shown.ticks())
     assert shown.area.left() - NAME_GAP_PX - widest >= 0
 
 

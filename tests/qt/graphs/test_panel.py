@@ -29,7 +29,7 @@ from helios_desktop.qt.graphs.graph_list import listed_graphs
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_protocol.topics import Topic
 from helios_system.tasks import Tasks
 from tests.support.captured_cluster import FakeGoCluster
@@ -193,8 +193,8 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
 ) -> None:
     show(view, recorded.monitor)
     user.click(panel, place(panel, recorded.now_s - 3, y=10))
-    assert view.viewpoint.row is not None
-    assert view.viewpoint.row.at_ns == drawn(panel).lanes.leads[-1].since_ns
+    assert view.nav_state.row is not None
+    assert view.nav_state.row.at_ns == drawn(panel).lanes.leads[-1].since_ns
     assert tip(panel, place(panel, recorded.now_s - 3, y=10)).startswith("Leader: node2")
     panel.close_files()
 

@@ -22,10 +22,10 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.times import TimeBounds
-from helios_desktop.qt.graphs.placed_graph import TITLE_PX, GraphStyle, Marker, PlacedGraph
+from helios_desktop.qt.graphs.graph_layout import TITLE_PX, GraphLayout, GraphStyle, Marker
 from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.graphs.stack import GraphStack
-from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.qt.style.dimensions import dimensions_for
 from helios_desktop.qt.style.theme import DARK, ui_font
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
@@ -80,11 +80,11 @@ def plot_of(
             TimeBounds(since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True
         )
         bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
-    style = GraphStyle(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, markers)
+    style = GraphStyle(DARK, dimensions_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, markers)
     stack = GraphStack(None)
     stack.setBackgroundBrush(DARK.background)
     (area,) = stack.arrange(QSize(1_100, 136), 100, -TITLE_PX, 1, 0)
-    stack.draw([PlacedGraph(graph, area, style)], scale, style, scale.until_ns)
+    stack.draw([GraphLayout(graph, area, style)], scale, style, scale.until_ns)
     _STACKS.append(stack)
     return stack.plots[0]
 
@@ -125,7 +125,7 @@ def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> N
     graph = GraphRow(range_graphs(series)[0])
     data = plot._placed.graph.data
     graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
-    plot.draw(PlacedGraph(graph, plot._placed.area, plot._placed.style))
+    plot.draw(GraphLayout(graph, plot._placed.area, plot._placed.style))
     picture = picture_of(plot)
     assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
     assert picture.pixelColor(150, 48).lightness() < DARK.mark.lightness()

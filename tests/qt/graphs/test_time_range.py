@@ -23,7 +23,7 @@ from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import LENGTHS_S, RangeDialog, RangeMenu, VisibleRange, range_after_key
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_system.tasks import Tasks
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
@@ -131,7 +131,7 @@ def test_range_button_shows_and_changes_the_range(
     button = ToolButton(opens=True)
     qtbot.addWidget(button)
     menu = RangeMenu(button, panel.range, lambda: None)
-    for changed in (panel.range.length_changed, view.navigator.viewpoint_changed):
+    for changed in (panel.range.length_changed, view.navigator.navigation_changed):
         changed.connect(lambda: menu.show_range(view.times, view.present_ns))
     show(view, live.monitor)
     assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)

@@ -16,7 +16,7 @@ from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.qt.inspector.details_page import MAX_CHARACTERS, pretty
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.style.theme import DARK, LIGHT
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_system.tasks import Tasks
 from tests.support.fakes import FakeCluster, select_event, show, strict_tasks, view_of

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.etcd.rules import procedures
-from helios_desktop.qt.inspector.connectivity_drawing import MAX_NODES, draw_connectivity
+from helios_desktop.qt.inspector.connectivity_diagram import MAX_NODES, draw_connectivity
 from helios_desktop.qt.inspector.details_page import pretty, steps
 from helios_desktop.qt.inspector.incident_details import MAX_REASONS, IncidentDetails
 from helios_desktop.qt.style.theme import DARK, MONO_FAMILY

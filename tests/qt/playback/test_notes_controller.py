@@ -14,11 +14,11 @@ from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
 from tests.support.files import notes_in
-from tests.support.fold_driver import STOPPED
 from tests.support.qt.graphs import drawn
 from tests.support.qt.steps import click_event
 from tests.support.qt.user import click, click_row, opened, press
 from tests.support.recordings import events_of, journal
+from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow

@@ -18,7 +18,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.settings.settings_controls import control_for
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
-from helios_desktop.qt.widgets.fields import Segments
+from helios_desktop.qt.widgets.fields import SegmentedControl
 from helios_system.tasks import Tasks
 from tests.support.qt import user
 from tests.support.waiting import until
@@ -40,9 +40,9 @@ def dialog(qapp: QApplication, live: LiveSettings) -> SettingsDialog:
     return dialog
 
 
-def segments(dialog: SettingsDialog, path: tuple[str, ...]) -> Segments:
+def segments(dialog: SettingsDialog, path: tuple[str, ...]) -> SegmentedControl:
     widget = dialog.rows[path].control.widget
-    assert isinstance(widget, Segments)
+    assert isinstance(widget, SegmentedControl)
     return widget
 
 

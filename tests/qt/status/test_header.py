@@ -13,16 +13,16 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import ClusterHealth, Health
+from helios_desktop.core.model.member_report import ListedMember
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.report import ListedMember
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.qt.status.header import Header, headline_of
-from helios_desktop.qt.style import measures
+from helios_desktop.qt.style import dimensions
 from helios_desktop.qt.style.theme import DARK, LIGHT, apply_style_sheet
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
 from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
@@ -243,7 +243,7 @@ def test_cluster_that_was_just_opened_is_connecting(header: Header, view: ViewCo
 def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
     header: Header, view: ViewContext, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(measures, "text_scale", lambda: 1.5)
+    monkeypatch.setattr(dimensions, "text_scale", lambda: 1.5)
     show(view, live.monitor)
     header.resize(1300, header.height())
     title = header.heading.title

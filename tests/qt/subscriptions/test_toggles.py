@@ -15,7 +15,7 @@ from helios_desktop.qt.commands.actions import ActionContext
 from helios_desktop.qt.status.header import Header
 from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.subscriptions.toggles import traffic_text
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_gateway.simulation.engine.faults import Stop
 from helios_protocol.topics import ALL_TOPICS, Topic

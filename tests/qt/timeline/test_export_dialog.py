@@ -29,13 +29,13 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.timeline.filter_text import parse_filter
+from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind, event_row
 from helios_desktop.core.timeline.timeline import Timeline
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
-from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.writing_dialog import default_path
+from helios_desktop.qt.view_context import ViewContext
+from helios_desktop.qt.widgets.base_save_dialog import default_path
 from helios_protocol.messages import PeerChange, ServerError
 from tests.core.timeline.streams import played
 from tests.support.fakes import FakeCluster, show, strict_tasks

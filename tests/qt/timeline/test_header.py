@@ -7,9 +7,9 @@ from PySide6.QtWidgets import QApplication, QLabel, QMenu
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.timeline.filter_text import filter_text, parse_filter
+from helios_desktop.core.timeline.filter_syntax import filter_text, parse_filter
 from helios_desktop.core.timeline.row import Row, RowKind
-from helios_desktop.qt.style.measures import WIDE_PX, scaled
+from helios_desktop.qt.style.dimensions import WIDE_PX, scaled
 from helios_desktop.qt.timeline.chips import Chips
 from helios_desktop.qt.timeline.event_menu import filter_choices
 from helios_desktop.qt.timeline.header import TimelineHeader

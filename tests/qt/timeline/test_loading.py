@@ -19,7 +19,7 @@ from helios_desktop.qt.navigator import UNREADABLE
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.loader import STEP
 from helios_desktop.qt.timeline.panel import TimelinePanel
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from tests.support.fakes import NS, START_S, FakeCluster, select_event, show, strict_tasks, view_of
 from tests.support.qt import user
 from tests.support.recordings import NODES, go_on, written

@@ -18,11 +18,11 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.timeline.grouping import RowGroup
 from helios_desktop.core.timeline.row import Row, RowKind
-from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.qt.style.dimensions import dimensions_for
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from tests.core.timeline.periods import fault
 from tests.support.fakes import NS, START_S, FakeCluster, view_of
 from tests.support.qt import user
@@ -50,7 +50,7 @@ class ListDriver:
     def __init__(self, view: ViewContext) -> None:
         self.view = view
         self.model = TimelineModel(view)
-        self.row_px = measures_for(WIDTH).row
+        self.row_px = dimensions_for(WIDTH).row
         self.rows = RowList(view, self.model)
         self.opened: list[str] = []
         self.rows.opened.connect(lambda opened: self.opened.append(opened.key))

@@ -6,12 +6,12 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QWidget
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.qt.widgets.fields import NumberField, Segments
+from helios_desktop.qt.widgets.fields import NumberField, SegmentedControl
 from tests.tools.gallery.access import unreachable
 
 
 def test_arrow_keys_reach_the_segments_that_tab_skips(qtbot: QtBot) -> None:
-    segments = Segments({"system": "System", "light": "Light", "dark": "Dark"})
+    segments = SegmentedControl({"system": "System", "light": "Light", "dark": "Dark"})
     chosen = list[str]()
     qtbot.addWidget(segments)
     segments.chosen.connect(chosen.append)

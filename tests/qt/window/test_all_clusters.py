@@ -87,7 +87,7 @@ async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
 async def test_closed_cluster_loses_its_card(window: MainWindow, host: FakeHost) -> None:
     choose_action(window.commands["clusters.all"])
     host.opened = host.opened[:1]
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert [card.summary.name for card in window.all_clusters.cards.values()] == ["shop-prod"]
 
 

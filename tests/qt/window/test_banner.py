@@ -13,14 +13,14 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.failures import explain
-from helios_desktop.qt.connect.targets import guess_gateway
+from helios_desktop.qt.connect.config_builder import guess_gateway
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
 from helios_protocol.json_codec import encode
 from tests.support.captured_cluster import GATEWAYS, FakeGoCluster
 from tests.support.fakes import NS, FakeCluster, RecordingMonitor, view_of
-from tests.support.guide_server import EXAMPLES
 from tests.support.qt.user import click
+from tests.support.spec_server import EXAMPLES
 from tests.tools.pictures import follower
 
 

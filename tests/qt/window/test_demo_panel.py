@@ -6,7 +6,7 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
 
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.demo_panel import DemoPanel, FaultButton
 from tests.support.fakes import FakeCluster, FakeDemo, show, strict_tasks
 from tests.support.qt.user import click

@@ -103,7 +103,7 @@ async def test_range_to_save_follows_the_present_without_graphs(window: MainWind
     user.press(window, "Ctrl+T")
     await settle(window)
     recorded.wait(30)
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert window.panels.charts.visible_ns()[1] >= window.view.end_ns
 
 

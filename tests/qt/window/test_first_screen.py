@@ -10,9 +10,9 @@ from PySide6.QtCore import QPoint, QRect
 from PySide6.QtWidgets import QAbstractButton, QApplication, QLabel, QWidget
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.recordings.opening import Opener
-from helios_desktop.qt.style import measures
-from helios_desktop.qt.widgets import announcements
+from helios_desktop.core.recordings.loader import RecordingLoader
+from helios_desktop.qt.style import dimensions
+from helios_desktop.qt.widgets import accessibility
 from helios_desktop.qt.widgets.labels import ElidedLabel
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
@@ -26,7 +26,7 @@ from tests.support.waiting import until
 
 @pytest.fixture(params=[1.0, 1.5])
 def font_scale(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.setattr(measures, "text_scale", lambda: request.param)
+    monkeypatch.setattr(dimensions, "text_scale", lambda: request.param)
     measure_text.cache_clear()
     yield
     measure_text.cache_clear()
@@ -34,7 +34,7 @@ def font_scale(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) 
 
 def settle(window: MainWindow) -> None:
     for _level in range(4):
-        window.pacer.refresh()
+        window.throttle.refresh()
         drawn(window.panels.charts)
         QApplication.sendPostedEvents()
 
@@ -130,17 +130,17 @@ async def test_a_change_is_announced_once(
     show(window.view, live.monitor)
     said: list[str] = []
     monkeypatch.setattr(
-        announcements, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
+        accessibility, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
     )
     window.panels.banner.confirm("3 rows were saved.")
     for _second in range(3):
         run(live, 1)
-        window.pacer.refresh()
+        window.throttle.refresh()
     assert said == ["3 rows were saved."]
     for node in ("node2", "node1", "node3"):
         live.status(node, leader="node2", term=9, commit=10**6)
-    window.pacer.refresh()
-    window.pacer.refresh()
+    window.throttle.refresh()
+    window.throttle.refresh()
     assert ["node2 is leader" in text for text in said] == [False, True]
     user.press(window, "Ctrl+P")
     await arrived(window)
@@ -160,7 +160,7 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
     window: MainWindow, tmp_path: Path, mood: Mood, headline: str
 ) -> None:
     await record_days(tmp_path / "night", 1_700_000_000, 90, lambda _second: mood)
-    replay, _warning = await Opener(tmp_path).open(tmp_path / "night", 0)
+    replay, _warning = await RecordingLoader(tmp_path).open(tmp_path / "night", 0)
     navigator = window.view.navigator
     header = window.panels.header
     charts = window.panels.charts
@@ -210,11 +210,11 @@ async def test_failed_login_is_announced(
 ) -> None:
     said: list[str] = []
     monkeypatch.setattr(
-        announcements, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
+        accessibility, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
     )
     fake.phase("node1", Phase.CONNECTING)
     show(window.view, fake.monitor)
-    window.pacer.refresh()
+    window.throttle.refresh()
     fake.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert sum("Login failed" in text for text in said) == 1

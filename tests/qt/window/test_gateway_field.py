@@ -9,12 +9,12 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.state import NodeState
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.qt.connect.targets import guess_gateway
-from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.connect.config_builder import guess_gateway
+from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.banner import Banner
 from tests.support.fakes import FakeCluster, show, view_of
-from tests.support.guide_server import EXAMPLES
 from tests.support.qt.user import fill, leave
+from tests.support.spec_server import EXAMPLES
 
 SUGGESTIONS = "http://gw:8081, http://gw:8082"
 

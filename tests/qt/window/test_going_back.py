@@ -10,8 +10,8 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.timeline.row import Query
+from helios_desktop.qt.navigation_state import MIN_RANGE_S, NavigationState, bounded
 from helios_desktop.qt.navigator import SelectedTime
-from helios_desktop.qt.viewpoint import MIN_RANGE_S, Viewpoint, bounded
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.incidents import incident_of
@@ -53,7 +53,7 @@ async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, re
     assert header.nodes.text() == "node2"
     click_row(window, "snapshot")
     user.press(window, "Esc")
-    assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)
+    assert window.view.nav_state == NavigationState(window.view.navigator.shown)
     assert header.search.text() == "-type:error"
     assert panels.timeline.query == Query(filter=header.filter)
     assert len(drawn(panels.charts).drawn) == 2
@@ -96,7 +96,7 @@ async def test_incident_that_was_still_loading_does_not_open_after_going_live(wi
     window.view.navigator.open_incident(incident_of(cause="stopped", nodes=("node1",), since_ns=1))
     user.press(window, "Ctrl+L")
     await window.view.navigator._tasks.wait()
-    assert window.view.viewpoint == Viewpoint(window.view.navigator.shown)
+    assert window.view.nav_state == NavigationState(window.view.navigator.shown)
 
 
 @pytest.mark.slow
@@ -112,7 +112,7 @@ async def test_opened_row_leaves_the_range_of_the_timeline_alone(window: MainWin
     assert row.incident is not None
     window.panels.charts.range.select(recorded.now_s - 3, recorded.now_s)
     window.view.navigator.open_incident(row.incident, row.at_ns, row)
-    assert window.view.viewpoint.range_s == (recorded.now_s - 3, recorded.now_s)
+    assert window.view.nav_state.range_s == (recorded.now_s - 3, recorded.now_s)
 
 
 @pytest.mark.slow
@@ -120,7 +120,7 @@ async def test_opened_row_leaves_the_range_of_the_timeline_alone(window: MainWin
     "function",
     [
         "graphs.lanes.Lanes.paint_faults",
-        "graphs.time_flags.TimeFlag.paint",
+        "graphs.time_labels.TimeLabel.paint",
         "graphs.date_axis.time_ticks",
         "timeline.row_delegate.RowDelegate._draw",
     ],

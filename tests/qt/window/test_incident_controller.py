@@ -12,7 +12,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.qt.playback.saving_dialogs import SaveDialog
+from helios_desktop.qt.playback.save_dialog import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.support.fakes import NS, START_S, FakeCluster, show
@@ -59,7 +59,7 @@ def close_title(window: MainWindow) -> str:
 async def visit(window: MainWindow, incident: Incident) -> None:
     window.view.navigator.open_incident(incident)
     await arrived(window)
-    window.pacer.refresh()
+    window.throttle.refresh()
 
 
 @pytest.fixture
@@ -96,7 +96,7 @@ async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWin
     await past.fault(Stop(past.leader))
     await past.run(20)
     past.fake.now_s += 2
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert header.live.text() == f"Now: {past.fake.monitor.state.health.headline}" != "Now: Healthy"
     assert header.time.text().startswith("as it was at")
     assert window.view.description == description
@@ -151,7 +151,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert close_title(window) == "Close the incident"
     assert panels.side.title.text() == view.health.headline
     await heal(made)
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert view.is_present
     assert "was partitioned" in panels.why.text.plain_text
     window.view.navigator.open_page(None)
@@ -254,7 +254,7 @@ async def test_lasting_incident_ends_the_zoom_and_its_explanation_follows_it(win
     others = QSignalSpy(window.view.incident_changed)
     updates = QSignalSpy(window.view.description_changed)
     await made.run(5)
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert others.count() == 0
     assert (updates.count() > 0) is True
 
@@ -347,7 +347,7 @@ async def test_incident_replaces_the_open_node_and_the_selected_event(
     window.view.navigator.open_incident(incident, incident.worst_ns)
     assert window.panels.why.isVisible() is True
     assert card.isChecked() is False
-    assert window.view.viewpoint.row is None
+    assert window.view.nav_state.row is None
 
 
 @pytest.mark.slow

@@ -16,6 +16,6 @@ async def test_window_shows_a_mutated_checkpoint(source: str, window: MainWindow
         # Reports are many, and the fold reads all of them.
         if "/report/" not in change and "/memory/" not in change and (monitor := relayed(state, stored)).is_relayed:
             show(window.view, monitor)
-            window.pacer.refresh()
+            window.throttle.refresh()
             window.grab()
             assert window.panels.nodes.cards.keys() == monitor.state.nodes.keys(), change

@@ -6,8 +6,8 @@ from hypothesis import strategies as st
 from PySide6.QtWidgets import QAbstractItemView, QApplication
 
 from helios_desktop.core.journal.appender import JournalAppender
-from helios_desktop.qt.graphs.placed_graph import FIRST_GRAPH_PX, MIN_GRAPH_PX, OTHER_GRAPH_PX
-from helios_desktop.qt.style.measures import measures_for
+from helios_desktop.qt.graphs.graph_layout import FIRST_GRAPH_PX, MIN_GRAPH_PX, OTHER_GRAPH_PX
+from helios_desktop.qt.style.dimensions import dimensions_for
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import (
     GOOD_ROWS,
@@ -33,12 +33,12 @@ pytestmark = pytest.mark.usefixtures("qapp")  # the measures follow the applicat
 
 @given(st.integers(0, 2_000), st.integers(0, 6), st.sampled_from([1_280, 1_920, 2_560]))
 def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, width: int) -> None:
-    measures = measures_for(width)
-    heights = share_height(room, graphs, measures)
+    dimensions = dimensions_for(width)
+    heights = share_height(room, graphs, dimensions)
     assert 0 <= heights.graphs <= graphs
     if heights.graphs:
         assert heights.graph >= MIN_GRAPH_PX
-        assert room - graphs_px(*heights) >= MIN_ROWS * measures.row
+        assert room - graphs_px(*heights) >= MIN_ROWS * dimensions.row
     fitted = fit_graphs(room, graphs)
     assert not fitted.graphs or (fitted.graph >= MIN_GRAPH_PX and graphs_px(*fitted) <= room)
 
@@ -61,7 +61,7 @@ async def test_seven_nodes_leave_five_rows_and_both_graphs(qapp: QApplication, t
     async with staged(qapp, State("7 nodes", seven, then=then), DARK, (1_280, 800)) as stage:
         panels = stage.window.panels
         rows = await stage.find(QAbstractItemView, panels.timeline)
-        assert rows.viewport().height() >= 5 * measures_for(1_280).row
+        assert rows.viewport().height() >= 5 * dimensions_for(1_280).row
         assert len(panels.charts.graphs) == 2
 
 
@@ -126,7 +126,7 @@ async def test_list_of_graphs_has_room_only_with_metrics_and_gives_way(watching:
     assert not panels.graph_list.isVisible()
     live.frame("node1", "custom_metrics", {f"queue_{number}": {"type": "gauge", "value": 1} for number in range(40)})
     go_on(live, 15)
-    watching.pacer.refresh()
+    watching.throttle.refresh()
     assert panels.graph_list.isVisible()
     click(panels.nodes.cards["node1"])
     assert not panels.graph_list.isVisible()
@@ -142,7 +142,7 @@ async def test_timeline_has_its_ten_rows_in_a_tall_window(watching: MainWindow) 
     watching.resize(1_280, 1_080)
     for _level in range(4):  # of nested layouts
         QApplication.sendPostedEvents()
-    assert round(watching.panels.timeline.rows.viewport().height() / measures_for(1_280).row) == WANTED_ROWS
+    assert round(watching.panels.timeline.rows.viewport().height() / dimensions_for(1_280).row) == WANTED_ROWS
 
 
 @pytest.mark.slow
@@ -151,7 +151,7 @@ async def test_long_notice_in_a_small_window_cuts_no_graph(watching: MainWindow)
     watching.resize(800, 560)
     for _level in range(4):  # of nested layouts
         QApplication.sendPostedEvents()
-    assert round(panels.timeline.rows.viewport().height() / measures_for(800).row) >= MIN_ROWS
+    assert round(panels.timeline.rows.viewport().height() / dimensions_for(800).row) >= MIN_ROWS
     panels.banner.show_error("The settings cannot be saved. " * 12)
     for _level in range(4):  # of nested layouts
         QApplication.sendPostedEvents()
@@ -163,10 +163,10 @@ async def test_long_notice_in_a_small_window_cuts_no_graph(watching: MainWindow)
     [(OTHER_GRAPH_PX, MIN_ROWS), (OTHER_GRAPH_PX, GOOD_ROWS), (MIN_GRAPH_PX, 8), (400, WANTED_ROWS)],
 )
 def test_more_height_goes_to_timeline_and_graphs_in_turn(second_px: int, rows: int) -> None:
-    measures = measures_for(1_280)
+    dimensions = dimensions_for(1_280)
     plot_px = (FIRST_GRAPH_PX + second_px) // 2
-    chips_px = measures.row + 6
-    assert share_height(graphs_px(2, plot_px) + chips_px + rows * measures.row, 2, measures) == (2, plot_px)
+    chips_px = dimensions.row + 6
+    assert share_height(graphs_px(2, plot_px) + chips_px + rows * dimensions.row, 2, dimensions) == (2, plot_px)
 
 
 @pytest.mark.slow
@@ -203,5 +203,5 @@ async def test_tall_window_adds_spacing(watching: MainWindow) -> None:
         QApplication.sendPostedEvents()
         panels.nodes.refresh()
         charts = drawn(panels.charts)
-        gaps.append(charts.drawn[0].area.top() - len(charts.lanes.shown) * measures_for(1_366).lane)
+        gaps.append(charts.drawn[0].area.top() - len(charts.lanes.shown) * dimensions_for(1_366).lane)
     assert gaps[0] == gaps[2] < gaps[1]

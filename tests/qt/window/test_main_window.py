@@ -33,11 +33,11 @@ from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
-from tests.support.fold_driver import STOPPED
 from tests.support.qt.connection_checks import pass_all
 from tests.support.qt.graphs import stack
 from tests.support.qt.steps import arrived, loaded, manage
 from tests.support.qt.user import choose_action, click, fill, opened, press, turn_wheel
+from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.access import nameless
@@ -240,7 +240,7 @@ async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live:
     show(watching.view, other.monitor)
     await until(lambda: watching.panels.header.live.text() == "Connecting")
     live.phase("node1", Phase.REJECTED, Cause.NOT_ADMIN)
-    watching.pacer.refresh()
+    watching.throttle.refresh()
     assert watching.panels.header.live.text() == "Connecting"
 
 
@@ -267,7 +267,7 @@ async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, 
     live.now_s += 10
     for node in ("node1", "node2", "node3"):
         live.status(node, leader="node2", term=5)
-    watching.pacer.refresh()
+    watching.throttle.refresh()
     assert watching.panels.nodes.cards["node1"].card.state == "Leader"
     press(watching, "Ctrl+L")
     assert watching.view.is_present
@@ -322,7 +322,7 @@ async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow
     click(header.pause)
     await arrived(watching)
     stop_all(live)
-    watching.pacer.refresh()
+    watching.throttle.refresh()
     assert header.headline.text == "The cluster was healthy"
     assert header.live.text() == f"Now: {live.monitor.state.health.headline}"
     assert header.live.grab().toImage().pixelColor(4, header.live.height() // 2) == watching.view.theme.critical_fill
@@ -357,7 +357,7 @@ async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: M
     text = '{"type":"pong","timestamp":"2023-11-14T22:13:20Z","boot":"a","simulated":true,"seq":1,"prev":0}'
     for gateway in fake.monitor.state.observers:
         fake.see(Observation(gateway, 1, fake.now_ns, Kind.FRAME, text))
-    window.pacer.refresh()
+    window.throttle.refresh()
     assert window.panels.header.badge.text() == "DEMO"
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 

@@ -60,7 +60,7 @@ async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) ->
 @pytest.mark.slow
 async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow) -> None:
     panels = watching.panels
-    watching.pacer.refresh()
+    watching.throttle.refresh()
     graphs_px, lists_px = panels.splitter.sizes()
     drag(panels.splitter, QPoint(0, -100))
     watching.view.navigator.open_page("inspector")

@@ -61,6 +61,6 @@ async def test_hostile_messages_do_not_break_any_panel(
         fake.tick()
         if step % 3 == 0:
             graphs.selection.show(list(graphs.selection.titles))
-            window.pacer.refresh()
+            window.throttle.refresh()
             select_event(window.view, fake.monitor.log.end - 1)
             await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window

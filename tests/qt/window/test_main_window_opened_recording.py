@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 from PySide6.QtWidgets import QLabel
 
-from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.playback.saving_dialogs import SaveDialog
+from helios_desktop.qt.playback.save_dialog import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.fixtures.journals.hostile import make
 from tests.support.qt.user import choose_action
@@ -25,9 +25,9 @@ def show(window: MainWindow, tmp_path: Path) -> Open:
     """Open a recording as the program does, and show it."""
 
     async def open_and_show(path: Path) -> Replay:
-        replay, _sentence = await Opener(tmp_path).open(path, 1)
+        replay, _sentence = await RecordingLoader(tmp_path).open(path, 1)
         window.view.navigator.open_file(replay)
-        window.pacer.refresh()
+        window.throttle.refresh()
         return replay
 
     return open_and_show

@@ -6,7 +6,7 @@ from PySide6.QtWidgets import QLineEdit
 
 from helios_desktop.core.model.formatting import minute_text
 from helios_desktop.core.monitor.feeds import RelayedFeed
-from helios_desktop.core.monitor.histories import key_of
+from helios_desktop.core.monitor.journal_lookup import key_of
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, FakeHost
 from tests.support.qt.user import choose, press
@@ -28,7 +28,7 @@ async def test_top_bar_shows_the_mute_until_its_end(
     assert "recorder" not in watching.panels.banner.text
 
     host.now_ns = until_ns
-    watching.pacer.refresh()
+    watching.throttle.refresh()
     assert button.isHidden()
 
 

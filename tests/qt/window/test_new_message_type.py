@@ -40,11 +40,11 @@ from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.api import NodeGateway
-from tests.support.guide_server import EXAMPLES
+from tests.support.spec_server import EXAMPLES
 from tests.support.monitors import MonitorLog, monitoring
-import helios_gateway.node.calls
+import helios_gateway.node.callback_runner
 
-helios_gateway.node.calls.TIME_LIMIT_S = 600  # tolerate a busy machine
+helios_gateway.node.callback_runner.TIME_LIMIT_S = 600  # tolerate a busy machine
 old_state = restore(Path("checkpoint").read_bytes())
 
 def node_gateway(**fields):
@@ -63,7 +63,7 @@ async def watch(gateway, **messages):
 CHECK_MESSAGE_TYPE = """
 import pytest
 from PySide6.QtWidgets import QApplication
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import fold
 from helios_desktop.core.model.event import restore_fact, store_fact
 from helios_desktop.core.model.observation import tick
 from helios_protocol.topics import Topic

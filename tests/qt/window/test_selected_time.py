@@ -13,7 +13,7 @@ from PySide6.QtWidgets import QGraphicsOpacityEffect
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.recordings.state_at import members_at
+from helios_desktop.core.recordings.seek import members_at
 from helios_desktop.qt import navigator
 from helios_desktop.qt.navigator import NOT_RECORDED, UNREADABLE
 from helios_desktop.qt.playback.notes_controller import NoteDialog
@@ -298,10 +298,10 @@ async def test_selected_time_claims_nothing_while_the_faults_cannot_be_read(wind
 @pytest.mark.slow
 async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: MainWindow, minute: FakeCluster) -> None:
     go_on(minute, 10)
-    assert window.view.is_calm
+    assert window.view.is_stable
     minute.phase("node3", Phase.BACKOFF, Cause.TIMEOUT)
     assert window.view.health.headline == "Healthy"
-    assert window.view.is_calm is False
+    assert window.view.is_stable is False
 
 
 @pytest.mark.slow

@@ -77,7 +77,7 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Fak
     live.frame("node3", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     live.now_s += 2
     live.tick()
-    window.pacer.refresh()
+    window.throttle.refresh()
     header = window.panels.header
     side = window.panels.side
     click(header.why)

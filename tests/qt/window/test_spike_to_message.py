@@ -20,11 +20,11 @@ from helios_desktop.qt.style.style_sheet import SMALL
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.fold_driver import STOPPED
 from tests.support.qt import user
 from tests.support.qt.graphs import NBSP, drawn, graph, latency_report, legend, place, run, samples
 from tests.support.qt.steps import loaded
 from tests.support.recordings import begin, go_on, written
+from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 
 SPIKE_S = START_S + 35.25

@@ -11,7 +11,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.system.threads import is_cancelled
 from helios_desktop.core.system.version import program_version
-from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
+from helios_desktop.qt.clusters.start_page_rows import add_recording, recent_recordings
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window import start_page
 from helios_desktop.qt.window.main_window import MainWindow

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
+from helios_desktop.core.cluster.checkpoint_recovery import restore_foreign
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase

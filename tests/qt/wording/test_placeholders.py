@@ -15,7 +15,7 @@ from helios_protocol.endpoints import RestCall
 from helios_protocol.timestamps import NS
 from tests.support.captured_cluster import GATEWAYS, RAFT_OFF, FakeGoCluster, pong, replay
 from tests.support.fakes import FakeCluster
-from tests.support.fold_driver import START_S
+from tests.support.reducer_driver import START_S
 
 ONE = GATEWAYS["node-1"]
 GRAPHS = {graph.key: graph for graph in standard_graphs()}

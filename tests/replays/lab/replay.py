@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.health import Health
@@ -68,7 +68,7 @@ def replay(observations: Iterable[Observation], zero_ns: int, collector: Collect
     changed: list[Incident] = []
     rows = []
     for observation in observations:
-        state, events = fold(state, observation)
+        state, events = apply_observation(state, observation)
         changed += [event.body for event in events if isinstance(event.body, Incident)]
         if observation.kind is Kind.TICK:
             if collector is not None:

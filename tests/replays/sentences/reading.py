@@ -16,7 +16,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.reprocess import RunWriter
-from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
+from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import NS, EpochNs

@@ -6,7 +6,7 @@ from itertools import groupby
 
 import pytest
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_protocol.timestamps import NS
 from tests.replays.judging.statements import History, Row
@@ -123,7 +123,7 @@ def test_member_is_back_when_it_reports_again_although_the_leader_is_not_watched
     state = ClusterState()
     back_s = []
     for observation in recording.observations:
-        state, events = fold(state, observation)
+        state, events = apply_observation(state, observation)
         back_s += [(event.at_ns - recording.zero_ns) / NS for event in events if event.type == "node_reachable"]
     killed = next(fault for fault in recording.truth.faults if fault.node == "node-3")
     assert back_s == [pytest.approx(killed.until + 3, abs=3)]

@@ -7,15 +7,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.cluster.incidents.rows import open_rows
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.model.health import Health, Writes
-from helios_desktop.core.timeline.faults import rows_of_incident
+from helios_desktop.core.timeline.fault_rows import rows_of_incident
 from helios_desktop.core.timeline.row import Row, RowKind
 from tests.replays.lab.replay import SUFFIX
 from tests.replays.sequences.plan import TrueFault
@@ -23,13 +23,13 @@ from tests.replays.sequences.recording import RECORDINGS, Recording, read_record
 from tests.replays.simulation.gateway import DIALECTS
 from tests.replays.simulation.sequence import SequenceRun, Setup, random_setup
 from tests.support.examples import examples
-from tests.support.fold_driver import three_live
+from tests.support.reducer_driver import three_live
 
 
 def states_of(recording: Recording) -> Iterator[ClusterState]:
     state = ClusterState()
     for observation in recording.observations:
-        state, _events = fold(state, observation)
+        state, _events = apply_observation(state, observation)
         yield state
 
 

@@ -12,7 +12,7 @@ from helios_gateway.simulation.engine.faults import (
     FaultError,
     Freeze,
     Heal,
-    Lose,
+    PacketLoss,
     Partition,
     Remove,
     Slow,
@@ -133,7 +133,7 @@ def _loss(run: "Run", node: str, rng: random.Random) -> End:
     link = rng.choice((node, node, None))
     if link is None:
         run.affected.update(("", *run.cluster.members()))
-    _inject(run, Lose(loss, link))
+    _inject(run, PacketLoss(loss, link))
     run.truth.is_disturbed = True
     run.truth.extra_bound_s = RPC_TIMEOUT_S + STATUS_PERIOD_S  # a failure is counted late, and stays for a report
     return lambda: _end_disturbance(run, Heal())

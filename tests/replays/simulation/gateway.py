@@ -8,7 +8,7 @@ from msgspec import to_builtins
 from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.helios.connection_io import ResumeCursor
+from helios_desktop.core.sources.helios.effects import ResumeCursor
 from helios_desktop.core.sources.net.failures import Failure
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NO_STATUS

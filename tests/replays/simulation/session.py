@@ -7,15 +7,15 @@ from http import HTTPStatus
 
 from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
-from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health.silence import due_for_retry
+from helios_desktop.core.cluster.health.unresponsive import due_for_retry
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.sources.helios.client import READ_TIMEOUT_S, REQUEST_TIMEOUT_S
 from helios_desktop.core.sources.helios.connection import Connection
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     Announce,
     CloseSocket,
     Connect,
@@ -41,7 +41,7 @@ from helios_desktop.core.sources.helios.rest import calls_for
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_gateway.simulation.engine.network import EventQueue
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_protocol.subscription import PING_FRAME
 from helios_protocol.topics import ALL_TOPICS
 from tests.replays.simulation.gateway import Gateway, Handler, Socket, wall_ns
@@ -75,7 +75,7 @@ class Monitor:
 
     def observe(self, observation: Observation) -> None:
         """Apply an observation to the state."""
-        self.state, events = fold(self.state, observation)
+        self.state, events = apply_observation(self.state, observation)
         self.events += events
         if observation.kind is Kind.TICK:
             self.incidents.add(events, self.state.open_incidents)
@@ -184,7 +184,7 @@ class VirtualSession:
                 self._monitor.observe(connection_observation(self.name, epoch, now_ns, change))
             case LogIn(number) | Refresh(number):
                 self._request(
-                    lambda: partial(self.step, TokenReceived(number, LoginAnswer("0" * 64))),
+                    lambda: partial(self.step, TokenReceived(number, LoginResponse("0" * 64))),
                     lambda failure: LoginFailed(number, failure),
                     REQUEST_TIMEOUT_S,
                 )

@@ -33,11 +33,11 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, tick
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.feeds import DirectFeed
+from helios_desktop.core.monitor.journaling import journal_of, watch
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings import projection_writer
-from helios_desktop.core.recordings.state_at import position_at
+from helios_desktop.core.recordings.seek import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
@@ -48,11 +48,11 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.system.version import program_version
 from helios_desktop.service.config.schema import ClusterSettings
 from helios_desktop.service.overview import simulate
-from helios_desktop.service.recorder import observed_cluster, opening
+from helios_desktop.service.recorder import factory, observed_cluster
 from helios_desktop.service.recorder.observed_cluster import ObservedCluster
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
-from helios_gateway.backend import MAIN_NODE, Extras, NodeEvent
+from helios_gateway.backend import MAIN_NODE, BackendExtensions, NodeEvent
 from helios_gateway.gateway import Gateway, GatewayOptions, SourceError
 from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -101,7 +101,7 @@ class Observed:
 @pytest.fixture
 async def observed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Observed]:
     monkeypatch.setenv(DATA_HOME, str(tmp_path))
-    nodes = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock())
+    nodes = SimulatedCluster(Simulation(seed=7, nodes=3, is_stable=True), now_ns=make_clock())
     options = GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2))
     gateway = Gateway({"": nodes}, options)
     async with gateway.serving():
@@ -407,7 +407,7 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
             file.truncate(256 << 20)
         return True
 
-    observed.cluster.extras = Extras(write_recording=write_large_file)
+    observed.cluster.extras = BackendExtensions(write_recording=write_large_file)
     async with observed.serving(), aiohttp.ClientSession() as http:
         headers = {"Authorization": f"Bearer {await log_in(observed.url)}"}
         response = await http.get(f"{observed.url}/api/recording?since=1&until=2", headers=headers)
@@ -469,7 +469,7 @@ async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeyp
 
 async def test_incomplete_login_is_an_error_at_the_start() -> None:
     with pytest.raises(SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"):
-        await opening.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions(username="ada"))
+        await factory.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions(username="ada"))
 
 
 @pytest.mark.slow
@@ -492,7 +492,7 @@ async def test_openapi_document_has_only_paths_that_exist(observed: Observed, pa
 async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
     names = ("orders", "10.0.0.1:2379", "EU / 100% {x}", "日本", "a?b#c%2Fd", "it's; a=b, c@d!")
     clusters = {
-        name: SimulatedCluster(Simulation(seed=1, nodes=number, is_calm=True), now_ns=time.time_ns)
+        name: SimulatedCluster(Simulation(seed=1, nodes=number, is_stable=True), now_ns=time.time_ns)
         for number, name in enumerate(names, 1)
     }
     gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
@@ -624,7 +624,7 @@ async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
 )
 async def test_what_can_pass_does_not_prevent_the_start(source: str, access: SourceOptions) -> None:
     settings = ClusterSettings(sources=(source, "etcd://127.0.0.1:10"))
-    assert len(await opening.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
+    assert len(await factory.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
 
 
 def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Path) -> None:

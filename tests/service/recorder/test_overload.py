@@ -4,7 +4,7 @@ from itertools import pairwise
 
 import pytest
 
-from helios_desktop.core.sources.pace import MAX_LEVEL
+from helios_desktop.core.sources.poll_rate import MAX_LEVEL
 from helios_desktop.service.recorder.health import RecorderHealth
 from helios_desktop.service.recorder.overload import CAUGHT_UP, OVERLOADED, SLOWED, Overload
 

@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation, tick
@@ -34,7 +34,7 @@ def played(name: str) -> Iterator[tuple[float, ClusterState, tuple[Event, ...]]]
     """Yield the time in seconds, the state and the events after each observation."""
     state = ClusterState(now_ns=START_NS)
     for observation in observations(name):
-        state, events = fold(state, observation)
+        state, events = apply_observation(state, observation)
         yield (observation.received_ns - START_NS) / NS, state, events
 
 

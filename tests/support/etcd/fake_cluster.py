@@ -7,6 +7,7 @@ import msgspec
 
 from helios_desktop.core.cluster.incidents.title import parts_of
 from helios_desktop.core.model.incident import Incident, nodes_of
+from helios_desktop.core.model.member_report import MemberReport
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -17,11 +18,10 @@ from helios_desktop.core.model.observation import (
     ToolAccess,
     connection_observation,
 )
-from helios_desktop.core.model.report import MemberReport
 from helios_desktop.etcd.live import metrics
 from helios_desktop.etcd.live.responses import CERTIFICATE, MEMBER_LIST, METRICS, STATUS
 from helios_protocol.timestamps import NS
-from tests.support.fold_driver import FoldDriver
+from tests.support.reducer_driver import ReducerDriver
 
 QUOTA = 2_000_000_000
 _FSYNC = "etcd_disk_wal_fsync_duration_seconds_bucket"
@@ -96,7 +96,7 @@ class _Load:
     more_members: list[dict[str, object]] = field(default_factory=list)
 
 
-class FakeEtcdCluster(FoldDriver):
+class FakeEtcdCluster(ReducerDriver):
     """Members called a, b and so on, at the addresses `a:1`, …. At first `a` leads, and all is calm."""
 
     def __init__(self, size: int = 3, calm_s: int = 10, *, connecting: str = "") -> None:

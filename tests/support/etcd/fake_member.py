@@ -18,13 +18,13 @@ from grpclib.const import Cardinality, Handler, Status
 from grpclib.exceptions import GRPCError
 from grpclib.server import Server, Stream
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change, tick
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.pace import Pace
+from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.responses import METRICS, STATUS
@@ -154,8 +154,8 @@ class Watched:
         self.found: Mapping[str, Address] = {}
         self._changed = asyncio.Event()
         self.until = partial(until, changed=self._changed)
-        self.pace = Pace(slowdown)
-        options = SessionOptions(endpoint.address.name, self._add, time.time_ns, pace=self.pace)
+        self.poll_rate = PollRate(slowdown)
+        options = SessionOptions(endpoint.address.name, self._add, time.time_ns, poll_rate=self.poll_rate)
         self.session = EtcdSession(endpoint, replace(options, on_members=self._set_found))
 
     def _add(self, observation: Observation) -> None:
@@ -181,7 +181,7 @@ class Watched:
         """The state after all observations and a tick."""
         state = ClusterState(now_ns=self.observations[0].received_ns)
         for observation in (*self.observations, tick(self.observations[-1].received_ns)):
-            state, _events = fold(state, observation)
+            state, _events = apply_observation(state, observation)
         return state
 
     @property

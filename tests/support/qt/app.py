@@ -13,7 +13,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.demo.demo_cluster import DemoOptions
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
@@ -26,16 +26,16 @@ from tests.support.waiting import until
 Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
 
 
-def program_in(folder: Path, secrets: Secrets | None = None) -> Program:
+def program_in(folder: Path, secrets: Secrets | None = None) -> ClusterManager:
     """Return a program that keeps its saved clusters and its journals in this folder."""
     saved = SavedClusters(folder)
     secrets = secrets or Secrets(lambda: None)
-    return Program(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)
+    return ClusterManager(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)
 
 
 @asynccontextmanager
 async def open_window(
-    app: QApplication, program: Program, layout: QSettings, folder: Path
+    app: QApplication, program: ClusterManager, layout: QSettings, folder: Path
 ) -> AsyncIterator[WindowHost]:
     """Show the main window with its settings and session in `folder`, and yield its host."""
     session = SessionRestore(program, SessionFile(folder / "last_open.json"))

@@ -31,7 +31,7 @@ class FakeDemoCluster:
     ) -> None:
         self.fake = FakeCluster(appender=appender)
         self.cluster = SimulatedCluster(
-            Simulation(seed=seed, nodes=nodes, is_calm=True, settings=settings), now_ns=lambda: self.fake.now_ns
+            Simulation(seed=seed, nodes=nodes, is_stable=True, settings=settings), now_ns=lambda: self.fake.now_ns
         )
         self.cluster.listen(self._see)
         self._second = 0

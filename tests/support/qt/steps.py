@@ -20,7 +20,7 @@ def is_loaded(timeline: TimelinePanel) -> bool:
 async def loaded(window: MainWindow) -> None:
     """Wait until the timeline has all that has happened."""
     await until(lambda: not window.panels.timeline.is_loading)
-    window.pacer.refresh()
+    window.throttle.refresh()
     await until(lambda: is_loaded(window.panels.timeline))
 
 

@@ -29,7 +29,7 @@ from tests.tools.benchmarks import (
     window,
 )
 from tests.tools.benchmarks.figure import Figure
-from tests.tools.benchmarks.words import COLUMNS, cells, verdict
+from tests.tools.benchmarks.formatting import COLUMNS, cells, verdict
 
 
 class Benchmark(NamedTuple):

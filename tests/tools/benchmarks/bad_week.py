@@ -18,11 +18,11 @@ from unittest.mock import patch
 from PySide6.QtCore import QTimer
 
 from helios_desktop.cli.main import main
-from helios_desktop.core.cluster import standing, view
+from helios_desktop.core.cluster import evaluation, health_cache
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, write_export
+from helios_desktop.core.export.exporter import ExportRequest, write_export
 from helios_desktop.core.export.formats import Format
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.saving import rebuild
@@ -30,13 +30,13 @@ from helios_desktop.core.system.files import size_of
 from helios_desktop.core.system.process import tune
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.plugins import register_plugins
-from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app import startup
 from helios_desktop.qt.graphs.time_range import LENGTHS_S
 from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
-from tests.support.guide_server import guide_server
 from tests.support.qt import user
+from tests.support.spec_server import spec_server
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import ROOT
 from tests.tools.benchmarks.week import hour_length_s, week_journals
@@ -67,8 +67,8 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
     clean_exit = Peer("after a clean exit", asyncio.run(_run_window(folder / "night", 0))["start"])
     crash_s = asyncio.run(_run_window(folder / "crashed night", 0))["start"]
     with (
-        patch.object(standing, "is_calm", lambda _state, _evidence: False),
-        patch.object(view, "rules_for", lambda _source: RULES.values()),
+        patch.object(health_cache, "is_cacheable", lambda _state, _evidence: False),
+        patch.object(evaluation, "rules_for", lambda _source: RULES.values()),
     ):
         always = Peer("judging every time, as 0.5.0 did", _reanalysis_s(folder / "calm hour"))
     calm_rows = Peer("its calm days", _export_us(folder / "calm"))
@@ -108,7 +108,7 @@ def _export_us(journal: Path) -> float:
 
 
 async def _run_window(journal: Path | None, idle_s: int, night_ns: Sequence[int] = ()) -> dict[str, float]:
-    async with guide_server() as server:
+    async with spec_server() as server:
         server.has_login = False
         with tempfile.TemporaryDirectory() as home:
             _save_cluster(Path(home, "helios-desktop"), server.url, journal)
@@ -205,5 +205,5 @@ def _drive(window: MainWindow, steps: Iterator[int]) -> None:
 if __name__ == "__main__":
     register_plugins()
     tune()
-    desktop.run = partial(desktop.run, opened=lambda window: _drive(window, _use(window, int(os.environ[_IDLE_S]))))
+    startup.run = partial(startup.run, opened=lambda window: _drive(window, _use(window, int(os.environ[_IDLE_S]))))
     sys.exit(main(sys.argv[1:]))

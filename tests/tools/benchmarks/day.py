@@ -25,8 +25,8 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
+from helios_desktop.core.monitor.journaling import describe_run
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.etcd.live.metrics import LINK_HEARTBEATS, RECEIVED, SENT, SYNC_SECONDS, SYNCS, Scrape

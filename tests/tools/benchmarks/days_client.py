@@ -70,7 +70,7 @@ async def measure(window: MainWindow, _host: WindowHost, folder: Path, max_hours
                 await cluster.monitor.flush_recording()
         if second % _TURN_S == 0:
             window.view.navigator.show(opened[second // 3_600 % len(opened)])
-            window.pacer.refresh()
+            window.throttle.refresh()
             await until(lambda: not (window.panels.timeline.is_loading or window.panels.charts.is_loading))
         if second % 3_600 == 0:
             hourly.append(resident_mib(os.getpid()))

@@ -40,7 +40,7 @@ class BurstCluster(SimulatedCluster):
 
 async def serve_gateway() -> tuple[str, Publish]:
     """Our hub and socket, without periodic messages. A slow reader is never given up."""
-    cluster = BurstCluster(Simulation(seed=1, is_calm=True), now_ns=time.time_ns)
+    cluster = BurstCluster(Simulation(seed=1, is_stable=True), now_ns=time.time_ns)
     accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
     gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0))
     await gateway._open_ports()  # `serving` would also start the periodic tasks

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.cluster.history import series
-from helios_desktop.core.model.event_budget import KeptEvents
+from helios_desktop.core.model.event_cache import EventCache
 from helios_desktop.core.monitor import monitor
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.plugins import register_plugins
@@ -30,7 +30,7 @@ async def measure(window: MainWindow, host: WindowHost, hours: float, count: int
     """Return `count` samples of the demo's time in hours, and the memory of this process in MiB."""
     # What memory keeps of the latest events and samples is full within the first hour, and not only after days.
     vars(monitor).update(DEFAULT_CAPACITY=KEPT_EVENTS, _JOURNALED_BYTES=KEPT_BYTES)
-    KeptEvents.__init__.__defaults__ = (KEPT_BYTES,)  # those of the timeline
+    EventCache.__init__.__defaults__ = (KEPT_BYTES,)  # those of the timeline
     vars(series).update(CAPACITY=KEPT_SAMPLES)
     await host.start_demo()
     assert window.view.source is not None

@@ -10,8 +10,8 @@ from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from helios_desktop.core.model.formatting import two_digits
 from helios_desktop.qt.style.theme import DARK, LIGHT
+from tests.tools.benchmarks.formatting import COLUMNS, amount, cells, narrowest, verdict
 from tests.tools.benchmarks.results import Results, load
-from tests.tools.benchmarks.words import COLUMNS, amount, cells, narrowest, verdict
 
 HERE: Final = Path(__file__).parent
 DOCS: Final = HERE.parents[2] / "docs"

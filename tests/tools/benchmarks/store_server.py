@@ -16,7 +16,7 @@ TIMESTAMP = "2024-01-15T10:30:00Z"
 SENDS_A_SECOND = 100
 
 
-def guide_message(number: int) -> str:
+def spec_message(number: int) -> str:
     """The guide's eight messages that carry data, in turn, with a commit index that grows and one term for all."""
     bodies = (
         (
@@ -82,13 +82,13 @@ def main() -> None:
         connection, _ = listener.accept()
         with connection:
             shake_hands(connection)
-            connection.sendall(frame(guide_message(0)))
+            connection.sendall(frame(spec_message(0)))
             for line in sys.stdin:
                 asked = time.monotonic()
                 count, rate = (int(word) for word in line.removeprefix("go ").split())
                 at_once = rate // SENDS_A_SECOND
                 chunks = [
-                    b"".join(frame(guide_message(number)) for number in range(begin, min(begin + at_once, count)))
+                    b"".join(frame(spec_message(number)) for number in range(begin, min(begin + at_once, count)))
                     for begin in range(0, count, at_once)
                 ]
                 begun = time.monotonic()

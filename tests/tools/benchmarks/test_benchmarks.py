@@ -12,8 +12,8 @@ import pytest
 from tests.support.programs import missing, skip_unless_ci
 from tests.tools.benchmarks.__main__ import BENCHMARKS
 from tests.tools.benchmarks.figure import Figure
+from tests.tools.benchmarks.formatting import verdict
 from tests.tools.benchmarks.performance import METHODS
-from tests.tools.benchmarks.words import verdict
 
 pytestmark = [pytest.mark.real_server, pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")]
 

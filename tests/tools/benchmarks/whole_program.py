@@ -14,7 +14,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.process import tune
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt import loop
-from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
@@ -31,7 +31,7 @@ def measure_program(folder: Path, options: DemoOptions, measure: Measure) -> int
     load_fonts()
 
     async def run() -> int:
-        program = Program(
+        program = ClusterManager(
             options, make_clock(), SavedClusters(folder), Secrets(), journals=folder / "journals", scratch=folder
         )
         session = SessionRestore(program, SessionFile(folder / "last_open.json"))

@@ -42,7 +42,7 @@ class GalleryCluster:
         adds: int = 0,
     ) -> None:
         self._adds = adds
-        simulation = Simulation(seed=SEED, nodes=len(names), is_calm=True)
+        simulation = Simulation(seed=SEED, nodes=len(names), is_stable=True)
         self.names = dict(zip(simulation.members(), names, strict=True))
         self.gateways = {node: f"10.20.0.{11 + number}:8443" for number, node in enumerate(self.names)}
         self.fake = FakeCluster(

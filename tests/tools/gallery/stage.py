@@ -161,4 +161,4 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
             window.view.navigator.open_page("demo")
         case _:
             pass
-    window.pacer.refresh()
+    window.throttle.refresh()

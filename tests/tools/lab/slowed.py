@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from helios_desktop.__main__ import main
 from helios_desktop.core.model.observation import Kind, Observation, connection_change
-from helios_desktop.core.sources.pace import Pace
+from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.etcd.live.metrics import GAUGES, Scrape
 from helios_desktop.etcd.live.responses import MEMBER_LIST, METRICS, METRICS_PERIOD_NS, STATUS
@@ -95,7 +95,7 @@ def _added(skipped: Scrape | None, scrape: Scrape) -> Scrape:
 
 def _run(slowdown: int) -> int:
     def slow_options(name: str, **options: Any) -> SessionOptions:
-        options["pace"] = Pace(slowdown)
+        options["pace"] = PollRate(slowdown)
         return SessionOptions(name, **options)
 
     with patch("helios_desktop.core.monitor.member_sessions.SessionOptions", slow_options):

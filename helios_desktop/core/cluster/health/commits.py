@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.state import Advance
+from helios_desktop.core.cluster.state import WriteProgress
 from helios_protocol.timestamps import NS, EpochNs
 
 BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
@@ -16,7 +16,7 @@ PAUSE_NS: Final = 9 * NS // 2
 """No busy cluster pauses for this long. We chose one period of a gateway, whose status can come a little early."""
 
 
-def is_busy(evidence: Evidence, advances: Sequence[Advance]) -> bool:
+def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
     """Return whether writes came so often until the last of `advances` that a status without one shows a pause."""
     steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.paced(BUSY_GAP_NS)
@@ -40,7 +40,7 @@ def usual_pause_ns(evidence: Evidence) -> int:
     return max((gap_ns for gap_ns in gaps_ns if gap_ns <= MAX_GAP_NS), default=0)
 
 
-def _steps(evidence: Evidence, advances: Sequence[Advance]) -> list[tuple[int, int]]:
+def _steps(evidence: Evidence, advances: Sequence[WriteProgress]) -> list[tuple[int, int]]:
     """Return the time and the writes from each advance to the next. An outage says nothing about the clients."""
     ends_ns = sorted(outage.ended_ns for outage in evidence.state.outages[-len(advances) :] if outage.ended_ns)
     return [

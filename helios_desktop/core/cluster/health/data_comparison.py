@@ -4,9 +4,9 @@ from itertools import chain
 from typing import NamedTuple
 
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
-from helios_desktop.core.model.report import DataHash, Sourced
-from helios_desktop.core.model.sentences import names_text
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.member_report import DataHash, Sourced
+from helios_desktop.core.model.text_utils import names_text
+from helios_protocol.sorting import sorted_names
 
 
 class ComparedData(NamedTuple):

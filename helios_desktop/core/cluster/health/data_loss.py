@@ -10,8 +10,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.joining import is_waiting_to_join
-from helios_desktop.core.cluster.state import ClusterState, DataLoss, ObserverState, Outdated, WriteHistory
-from helios_desktop.core.model.report import MemberStatus, Role, Sourced
+from helios_desktop.core.cluster.state import ClusterState, DataLoss, DirtyLevel, ObserverState, WriteHistory
+from helios_desktop.core.model.member_report import MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
@@ -102,7 +102,7 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
     else:
         return state
 
-    return replace(state, data_losses=(*state.data_losses, Sourced(loss, new.observation)), outdated=Outdated.VERDICT)
+    return replace(state, data_losses=(*state.data_losses, Sourced(loss, new.observation)), outdated=DirtyLevel.VERDICT)
 
 
 def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterState) -> bool:

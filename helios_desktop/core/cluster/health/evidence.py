@@ -9,8 +9,8 @@ from msgspec import Struct
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState, observers_by_node
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.member_report import Capabilities, Contact, Measurement, MemberStatus, Role, Sourced
 from helios_desktop.core.model.observation import Observation, Phase
-from helios_desktop.core.model.report import Capabilities, Contact, Measurement, MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late

@@ -6,7 +6,7 @@ etcd needs none of this: a member must be added before it can start.
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.report import MemberReport
+from helios_desktop.core.model.member_report import MemberReport
 
 
 def is_unconfigured(report: MemberReport) -> bool:

@@ -7,9 +7,9 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.health.commits import has_committed_since, have_commits_ended, is_commit_overdue
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.health.silence import silent_servers
+from helios_desktop.core.cluster.health.unresponsive import silent_servers
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
-from helios_desktop.core.model.report import MemberReport, Role
+from helios_desktop.core.model.member_report import MemberReport, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 ELECTION_NS: Final = 10 * NS

@@ -8,15 +8,15 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.commits import is_commit_overdue
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import Leadership, settled_since_ns, stopped_voters
-from helios_desktop.core.cluster.health.reporter import find_reporter
+from helios_desktop.core.cluster.health.monitor_stalls import has_slept
+from helios_desktop.core.cluster.health.reporting_node import find_reporter
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
-from helios_desktop.core.cluster.health.signs import unchanged_statuses
+from helios_desktop.core.cluster.health.symptoms import unchanged_statuses
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import MemberHealth, Reachability, Silence
+from helios_desktop.core.model.member_report import MemberReport, MemberStatus, Role
 from helios_desktop.core.model.observation import Cause, Observation, Phase
-from helios_desktop.core.model.report import MemberReport, MemberStatus, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 _PEERS_REPORT_NS: Final = 8 * NS
@@ -46,7 +46,7 @@ class MemberFacts:
         report: The last report of `observer`, however old; an empty one if there is none.
         status: Its current status, if any.
         role: The role in its current report.
-        last_sign_ns: When the monitor last had a sign of it; None if it never did.
+        last_activity_ns: When the monitor last had a sign of it; None if it never did.
         reporter: The peer whose report shows whether the member responds; "" for none.
         contact: What the reporter says about the member.
         is_lost_by_reporter: The reporter gets no responses from the member.
@@ -65,7 +65,7 @@ class MemberFacts:
         self.report = _NO_REPORT if self.observer is None else self.observer.report
         self.status = evidence.status(node)
         self.role = self.report.role.value if self.valid_observer and self.report.role else Role.UNKNOWN
-        self.last_sign_ns = None if self.observer is None else self.observer.last_sign_ns
+        self.last_activity_ns = None if self.observer is None else self.observer.last_activity_ns
         self.is_leader = node == leadership.leader
         self.has_no_leader = evidence.has_no_leader(node)
         self.has_metrics = node in evidence.measured
@@ -115,7 +115,7 @@ class MemberFacts:
         """When the last sign of a silent member arrived, or else when its connection failed."""
         if self.silent is None:
             return None
-        return self.silent.last_sign_ns or self.silent.gone_ns
+        return self.silent.last_activity_ns or self.silent.gone_ns
 
     # The leader
 
@@ -220,9 +220,9 @@ class MemberFacts:
     @property
     def last_seen_ns(self) -> int:
         """When the monitor or the reporter last had a sign of it. A new leader only knows about its own term."""
-        if self.contact is None or not self.last_sign_ns:
+        if self.contact is None or not self.last_activity_ns:
             return self.contact_lost_ns
-        return min(self.contact_lost_ns, max(self.last_sign_ns, self.contact.contact_ns or 0))
+        return min(self.contact_lost_ns, max(self.last_activity_ns, self.contact.contact_ns or 0))
 
     @property
     def has_gateway_gone_first(self) -> bool:
@@ -258,7 +258,7 @@ class MemberFacts:
             evidence.now_ns - evidence.valid_observers[self.reporter].valid_ns - evidence.paced(_CONTACT_AGE_NS)
         )
         if self.observer is not None and self.valid_observer is None and not self.has_metrics:
-            earliest_ns = max(earliest_ns, (self.last_sign_ns or 0) + self.observer.capabilities.status_period_ns)
+            earliest_ns = max(earliest_ns, (self.last_activity_ns or 0) + self.observer.capabilities.status_period_ns)
         if responded_ns < earliest_ns:
             return False
 
@@ -431,7 +431,7 @@ class MemberFacts:
         observer = self.observer
         if observer is None or not (self.evidence.has_peer_reports and self.report.has_role(Role.LEADER)):
             return False
-        silent_ns = self.evidence.now_ns - (self.last_sign_ns or 0)
+        silent_ns = self.evidence.now_ns - (self.last_activity_ns or 0)
         is_gone = observer.is_refused or silent_ns > observer.valid_ns
         is_recent = silent_ns <= _REPLACED_WITHIN * observer.valid_ns
         return is_gone and is_recent and self._have_others_moved_on and not self._has_outlived_server
@@ -451,7 +451,7 @@ class MemberFacts:
         """Commits that needed it were seen after its next message was due."""
         evidence = self.evidence
         term = self.report.present_term
-        due_ns = (self.last_sign_ns or 0) + evidence.capabilities.status_period_ns
+        due_ns = (self.last_activity_ns or 0) + evidence.capabilities.status_period_ns
         advances = evidence.state.writes.advances
         has_committed = any(advance.term == term and advance.after_ns > due_ns for advance in advances)
         return has_committed or is_any_back({self.node: due_ns}, evidence)

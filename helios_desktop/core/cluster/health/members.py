@@ -11,10 +11,10 @@ from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, rename_ro
 from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.member_colours import assign_slots
+from helios_desktop.core.model.member_report import ListedMember, Role
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import ListedMember, Role
 from helios_protocol.messages import MAX_MEMBERS, PeerChange
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 KEPT_CHANGES_NS: Final = 600 * NS

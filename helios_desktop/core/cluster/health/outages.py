@@ -1,8 +1,8 @@
 """For how long could the cluster not write? This is the only place that measures an outage.
 
 `_Facts` names what is known. The main path is `update_outages`: an outage begins, is extended while reports show it,
-and ends with the next write. The exceptions of each step follow it. Afterwards, `restart_proofs.py` adds what uptimes
-prove, and `withdrawals.py` removes the guesses that nothing supports.
+and ends with the next write. The exceptions of each step follow it. Afterwards, `restart_outages.py` adds what uptimes
+prove, and `unconfirmed_outages.py` removes the guesses that nothing supports.
 
 Neither end is seen exactly: it began within `began_ns`, and ended between `lasted_until_ns` and `ended_ns`.
 """
@@ -21,8 +21,8 @@ from helios_desktop.core.cluster.health.leader import (
     is_steady_follower,
     stopped_voters,
 )
-from helios_desktop.core.cluster.health.restart_proofs import STARTUP_NS, with_restart_proofs
-from helios_desktop.core.cluster.health.signs import (
+from helios_desktop.core.cluster.health.restart_outages import STARTUP_NS, with_restart_proofs
+from helios_desktop.core.cluster.health.symptoms import (
     BLOCKED_NS,
     MIN_BACKLOG,
     STOPPED_NS,
@@ -31,11 +31,11 @@ from helios_desktop.core.cluster.health.signs import (
 )
 from helios_desktop.core.cluster.health.write_history import has_missed_writes
 from helios_desktop.core.cluster.health.writes import WriteVerdict
-from helios_desktop.core.cluster.state import MAX_SPANS, Advance
+from helios_desktop.core.cluster.state import MAX_SPANS, WriteProgress
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.times import TimeBounds
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _REGULAR_WRITES: Final = 3
@@ -96,7 +96,7 @@ class _Facts:
         return min(BUSY_GAP_NS, self.period_ns // 2)
 
     @property
-    def old_advances(self) -> list[Advance]:
+    def old_advances(self) -> list[WriteProgress]:
         """The writes before the election of `new_term`; all of them if there was none."""
         if self.new_term > 0:
             return [advance for advance in self.advances if advance.term < self.new_term]
@@ -151,7 +151,7 @@ def update_outages(
     Args:
         evidence: The valid reports, and the state with the outages so far.
         leadership: The result of `find_leadership`.
-        verdict: The result of `judge_writes`.
+        verdict: The result of `evaluate_writes`.
         is_elected: An election has just ended, so there was an outage, however short.
     """
     facts = _Facts(evidence, leadership, verdict, is_elected=is_elected)
@@ -309,7 +309,7 @@ def _begins_with_last_write(facts: _Facts) -> bool:
     return is_known_as_last and was_watched_since and not have_clients_paused
 
 
-def _is_followed_by_pause(advance: Advance, facts: _Facts) -> bool:
+def _is_followed_by_pause(advance: WriteProgress, facts: _Facts) -> bool:
     """Return whether a status shows that no write followed. A pushed role or a member that is behind does not."""
     for status in filter(None, map(facts.evidence.status, facts.evidence.valid_observers)):
         wait_ns = 0 if status.has_leader is False else facts.least_pause_ns
@@ -335,7 +335,7 @@ def _has_late_write(outage: Outage, facts: _Facts) -> bool:
     return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
 
 
-def _beginning_after(outage: Outage, advance: Advance) -> Outage:
+def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
     """Return an outage of which only the time after this write is certain."""
     until_ns = max(outage.lasted_until_ns, advance.at_ns)
     return replace(
@@ -397,13 +397,13 @@ def _is_crawling(outage: Outage, facts: _Facts) -> bool:
     return outage.is_unapplied and all(count <= 1 for count in applied_counts)
 
 
-def _first_write_after(outage: Outage, facts: _Facts) -> Advance | None:
+def _first_write_after(outage: Outage, facts: _Facts) -> WriteProgress | None:
     # A write in the poll that still showed the outage does not count: a full database accepts deletions.
     after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns.latest)
     return next((advance for advance in facts.advances if advance.at_ns > after_ns), None)
 
 
-def _end_with_write(outage: Outage, advance: Advance, facts: _Facts) -> Outage:
+def _end_with_write(outage: Outage, advance: WriteProgress, facts: _Facts) -> Outage:
     """Return an outage that this write has ended. In a busy cluster, it lasted for as long as no write was seen."""
     if not outage.was_busy_before:
         is_found_late = facts.now_ns - advance.at_ns > facts.period_ns
@@ -416,7 +416,7 @@ def _end_with_write(outage: Outage, advance: Advance, facts: _Facts) -> Outage:
     return replace(outage, lasted_until_ns=max(outage.lasted_until_ns, paused_until_ns), ended_ns=advance.at_ns)
 
 
-def _election_until_ns(since_ns: int, advance: Advance, facts: _Facts) -> int:
+def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _Facts) -> int:
     """Return until when an election that was only found afterwards is proved to have held up writes; or 0.
 
     Clients can pause too. So a status without a new write counts only just before the new term, or if entries wait.
@@ -433,7 +433,7 @@ def _election_until_ns(since_ns: int, advance: Advance, facts: _Facts) -> int:
     return until_ns if until_ns - since_ns >= facts.least_pause_ns else 0
 
 
-def _shows_pause_of_all(advance: Advance, facts: _Facts) -> bool:
+def _shows_pause_of_all(advance: WriteProgress, facts: _Facts) -> bool:
     """Return whether no member wrote before this advance. A minority that was cut off would be far behind."""
     evidence = facts.evidence
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}

@@ -9,9 +9,9 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.member_facts import MemberFacts, is_any_back
 from helios_desktop.core.cluster.health.reachability_cases import assess_member
-from helios_desktop.core.cluster.health.silence import silent_servers
+from helios_desktop.core.cluster.health.unresponsive import silent_servers
 from helios_desktop.core.model.health import MemberHealth, Reachability
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
 
 

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.health.leader import is_reported_stopped
 from helios_desktop.core.cluster.health.member_facts import MemberFacts
 from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Role
 
 _REACHABLE: Final = Reachability.REACHABLE
 _PARTITIONED: Final = Reachability.PARTITIONED
@@ -233,7 +233,7 @@ CASES: Final = (
         reachability=_UNREACHABLE,
         text="responds neither to the monitor nor to its peers",
         shown_by=lambda m: m.missing_link_report,
-        since_ns=lambda m: m.last_sign_ns,
+        since_ns=lambda m: m.last_activity_ns,
     ),
     Case(
         name="refusing",
@@ -241,7 +241,7 @@ CASES: Final = (
         reachability=_UNREACHABLE,
         text="refuses connections",
         shown_by=_failure,
-        since_ns=lambda m: m.last_sign_ns,
+        since_ns=lambda m: m.last_activity_ns,
     ),
     Case(
         name="replaced_leader",
@@ -249,7 +249,7 @@ CASES: Final = (
         reachability=_UNREACHABLE,
         text="is not responding, and was replaced as leader",
         shown_by=_failure,
-        since_ns=lambda m: m.last_sign_ns,
+        since_ns=lambda m: m.last_activity_ns,
     ),
     Case(
         name="just_added",

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan
 from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ROLE_SPANS: Final = 500

@@ -11,8 +11,8 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.model.health import MemberHealth
+from helios_desktop.core.model.member_report import RequestCounts, Role
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import RequestCounts, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0

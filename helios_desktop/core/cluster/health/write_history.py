@@ -7,9 +7,9 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.commits import is_busy
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.writes import KEPT_ADVANCES, WriteVerdict
-from helios_desktop.core.cluster.state import Advance, ObserverState, WriteHistory
+from helios_desktop.core.cluster.state import ObserverState, WriteHistory, WriteProgress
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.report import Sourced
+from helios_desktop.core.model.member_report import Sourced
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which etcd measures its round trips
@@ -51,7 +51,7 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
     # That a member was behind does not show that the others wrote nothing.
     is_behind = (previous.progress or 0) < history.highest.value
     after_ns = min(previous.after_ns, history.highest.at_ns) if is_behind else previous.after_ns
-    advance = Advance(term, after_ns, status.at_ns, progress)
+    advance = WriteProgress(term, after_ns, status.at_ns, progress)
 
     is_same_poll = advances and advance.at_ns - advances[-1].at_ns < observer.capabilities.status_period_ns // 4
     if is_same_poll and advances[-1].term == advance.term:

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.health import commits, signs
+from helios_desktop.core.cluster.health import commits, symptoms
 from helios_desktop.core.cluster.health.evidence import Evidence, quorum_of
 from helios_desktop.core.cluster.health.leader import ELECTION_NS, Leadership, is_steady_follower
 from helios_desktop.core.cluster.health.round_trips import (
@@ -25,8 +25,8 @@ from helios_desktop.core.cluster.ingest.subscriptions import status_resumed_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import MemberHealth, Writes
-from helios_desktop.core.model.report import Measurement, Role
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.member_report import Measurement, Role
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _MIN_IDLE_NS: Final = 5 * NS  # our choice: a shorter pause is not worth a mention, even if the usual one is unknown
@@ -94,7 +94,7 @@ class _Facts:
         last_write_ns = self.history.advances[-1].at_ns if self.history.advances else 0
         self.quiet_ns = evidence.now_ns - last_write_ns
 
-        self.blocked = {node: why for node in evidence.observers if (why := signs.why_blocked(evidence, node))}
+        self.blocked = {node: why for node in evidence.observers if (why := symptoms.why_blocked(evidence, node))}
         self.active = [
             node for node in evidence.valid_observers if not (members[node].is_lost or evidence.has_no_leader(node))
         ]
@@ -118,7 +118,7 @@ class _Facts:
         evidence = self.evidence
         by_voter = {}
         for node in evidence.voters:
-            measurements = signs.recent_measurements(evidence, node)
+            measurements = symptoms.recent_measurements(evidence, node)
             if any(measurement.failed for measurement in measurements):
                 return {}
             if measurements:
@@ -132,7 +132,7 @@ class _Facts:
     def slow_syncers(self) -> tuple[str, ...]:
         """The voters with slow syncs, if each quorum has one. Their statuses wait too, so only syncs show progress."""
         slow = tuple(
-            node for node in sorted_names(self.untroubled_measurements) if signs.has_slow_syncs(self.evidence, node)
+            node for node in sorted_names(self.untroubled_measurements) if symptoms.has_slow_syncs(self.evidence, node)
         )
         return slow if self.evidence.lacks_quorum_without(len(slow)) else ()
 
@@ -146,14 +146,14 @@ class _Facts:
 
         per_voter = self.untroubled_measurements.values()
         pending_writes = sum(measurements[-1].pending for measurements in per_voter)
-        return pending_writes < signs.MIN_WAITING and any(map(has_begun_to_wait, per_voter))
+        return pending_writes < symptoms.MIN_WAITING and any(map(has_begun_to_wait, per_voter))
 
     @property
     def leader_is_stuck(self) -> bool:
         """The leader gets no responses, or commits nothing although a majority responds."""
         evidence = self.evidence
         leader = self.leadership.leader or ""
-        is_stuck = signs.is_stuck_leader(evidence, leader) and bool(evidence.can_commit(leader))
+        is_stuck = symptoms.is_stuck_leader(evidence, leader) and bool(evidence.can_commit(leader))
         return (is_stuck or self.leadership.gets_no_responses) and not self.is_too_early_to_tell
 
     @property
@@ -173,7 +173,7 @@ class _Facts:
     @cached_property
     def all_seen_are_blocked(self) -> bool:
         """Each voter that responds is blocked, and no write has been seen for a while, nor in the last statuses."""
-        is_quiet = self.quiet_ns > self.evidence.paced(signs.STOPPED_NS) and not self.is_too_early_to_tell
+        is_quiet = self.quiet_ns > self.evidence.paced(symptoms.STOPPED_NS) and not self.is_too_early_to_tell
         return is_quiet and not self.wrote_just_now and bool(self.responding) and self.responding <= self.blocked.keys()
 
     @property
@@ -186,7 +186,9 @@ class _Facts:
         outage = evidence.last_outage
         if outage is None or outage.ended_ns is not None or self.leadership.exists or not evidence.valid_observers:
             return False
-        is_quiet = self.quiet_ns >= evidence.now_ns - outage.lasted_until_ns and outage.shortest_ns >= signs.STOPPED_NS
+        is_quiet = (
+            self.quiet_ns >= evidence.now_ns - outage.lasted_until_ns and outage.shortest_ns >= symptoms.STOPPED_NS
+        )
         observers = evidence.valid_observers
         return is_quiet and not any(is_steady_follower(observers[node], ELECTION_NS) for node in self.active)
 
@@ -217,7 +219,7 @@ class _Facts:
         blocked = {} if self.leadership.exists is False else self.blocked
         others = (member for member in members if not member.silence)
         stuck_nodes = [member.id for member in others if member.is_lost or member.id in blocked]
-        losses_ns += [signs.stuck_since_ns(self.evidence, node) for node in stuck_nodes]
+        losses_ns += [symptoms.stuck_since_ns(self.evidence, node) for node in stuck_nodes]
 
         tolerance = len(voters) - quorum_of(len(voters))
         return sorted(losses_ns)[tolerance] if len(losses_ns) > tolerance else 0
@@ -305,7 +307,7 @@ class _Facts:
         if not evidence.capabilities.reports_measurements or (is_measured and not self.is_connecting):
             return False
         steady_ns = min(observer.freshness.steady_ns or 0 for observer in evidence.valid_observers.values())
-        return evidence.now_ns - steady_ns < evidence.paced(signs.WARM_UP_NS)
+        return evidence.now_ns - steady_ns < evidence.paced(symptoms.WARM_UP_NS)
 
     # What shows that writes work
 
@@ -345,7 +347,7 @@ class _Facts:
         """The members that make writes wait or fail."""
         evidence = self.evidence
         leader = self.leadership.leader
-        if leader and signs.is_starved(evidence, leader):
+        if leader and symptoms.is_starved(evidence, leader):
             return (leader,)
 
         active_voters = [node for node in self.active if node in evidence.voters]
@@ -360,10 +362,10 @@ class _Facts:
         """Members take part, and have reported that no write waits."""
         evidence = self.evidence
         active = self.active
-        has_just_connected = all(len(signs.statuses_of(evidence, node)) < 2 for node in active)
+        has_just_connected = all(len(symptoms.statuses_of(evidence, node)) < 2 for node in active)
         if not active or (has_just_connected and evidence.capabilities.reports_measurements):
             return False
-        return not any(node in self.blocked or signs.has_waiting(evidence, node) for node in active)
+        return not any(node in self.blocked or symptoms.has_waiting(evidence, node) for node in active)
 
     @cached_property
     def usual_pause_ns(self) -> int:
@@ -467,7 +469,7 @@ _VERDICTS: Final = (
 """The first row that holds is the verdict."""
 
 
-def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> WriteVerdict:
+def evaluate_writes(evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> WriteVerdict:
     """Decide whether writes work, are slow, stopped or idle, or whether that is unknown.
 
     Args:
@@ -506,21 +508,25 @@ def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[s
     """Return the active voters whose metrics and statuses show that writes wait or fail."""
     unblocked = [node for node in active if node not in blocked]
     writers = unblocked or active
-    are_all_slow = all(signs.is_behind(evidence, node) or signs.has_slow_syncs(evidence, node) for node in writers)
+    are_all_slow = all(
+        symptoms.is_behind(evidence, node) or symptoms.has_slow_syncs(evidence, node) for node in writers
+    )
     if writers and are_all_slow:
         return tuple(writers)
 
     if evidence.state.outages:
         ended_ns = evidence.state.outages[-1].ended_ns or evidence.now_ns
-        if evidence.now_ns - ended_ns < evidence.paced(signs.REQUEST_TIMEOUT_NS):
+        if evidence.now_ns - ended_ns < evidence.paced(symptoms.REQUEST_TIMEOUT_NS):
             return ()  # what fails now was sent during the outage
 
-    nodes = tuple(node for node in active if signs.piles_up(evidence, node) or signs.keeps_failing(evidence, node))
-    if nodes or signs.waiting_s(evidence, active) < signs.slow_wait_s(evidence):
+    nodes = tuple(
+        node for node in active if symptoms.piles_up(evidence, node) or symptoms.keeps_failing(evidence, node)
+    )
+    if nodes or symptoms.waiting_s(evidence, active) < symptoms.slow_wait_s(evidence):
         return nodes
 
     # Writes that wait on one member until they time out raise the average, but say nothing about the other members.
-    failing_nodes = tuple(node for node in active if signs.measured_twice(evidence, node, "failed"))
+    failing_nodes = tuple(node for node in active if symptoms.measured_twice(evidence, node, "failed"))
     others = [node for node in active if node not in failing_nodes]
     do_others_wait = any(measurement.pending for node in others for measurement in evidence.measurements(node)[-2:])
     return failing_nodes if failing_nodes and not do_others_wait else tuple(active)

@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.history.series import (
     valid_for_s,
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore
-from helios_desktop.core.cluster.ingest.present_values import (
+from helios_desktop.core.cluster.ingest.staleness import (
     SentMetric,
     metrics_valid_since_ns,
     present_metric,

@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.health.role_spans import Spans
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import EpochNs
 
 

@@ -16,12 +16,12 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore, origin_of
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
-from helios_desktop.core.cluster.ingest.present_values import last_off_ns, present_latency, stats_by_rpc
+from helios_desktop.core.cluster.ingest.staleness import last_off_ns, present_latency, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS, Kind, Observation
-from helios_desktop.core.model.report import Role
 from helios_protocol.messages import Latency, PeerLatency, Stats
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic

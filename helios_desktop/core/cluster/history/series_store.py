@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.history.series import (
     SeriesKind,
     SeriesTail,
 )
-from helios_desktop.core.cluster.ingest.present_values import last_off_ns
+from helios_desktop.core.cluster.ingest.staleness import last_off_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_protocol.messages import MAX_TEXT
 from helios_protocol.timestamps import NS, EpochNs

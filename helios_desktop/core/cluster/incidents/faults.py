@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.incidents.spans import NOTICED_NS
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
-from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, Ending, Fault, FindingSpan, Incident
+from helios_desktop.core.model.incident import MAX_SPANS, STABLE_NS, EndReason, Fault, FindingSpan, Incident
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
 
@@ -26,7 +26,7 @@ _MEANINGFUL_SHARE: Final = 0.2
 """A cause counts if it held for that long, or for this share of the longest other cause of its member at the time."""
 _AFTERMATH_NS: Final = 15 * NS
 """An effect can outlast its cause by this time: the Go server needs up to 7.5 s per election."""
-_ENDINGS: Final = (Ending.EXPIRED, Ending.REMOVED, Ending.RESTARTED, Ending.RECOVERED)
+_ENDINGS: Final = (EndReason.EXPIRED, EndReason.REMOVED, EndReason.RESTARTED, EndReason.RECOVERED)
 
 
 def runs(spans: Iterable[FindingSpan]) -> list[list[FindingSpan]]:
@@ -231,7 +231,7 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
 def _last_span(root: _Candidate, spans: Sequence[FindingSpan]) -> FindingSpan:
     """Return the span with the end of a fault. An uptime dates that better than the monitor's next connection does."""
     last = max(spans, key=lambda span: span.until_ns)
-    after_ns = max(last.until_ns - CALM_NS, *(span.since_ns for span in spans))
+    after_ns = max(last.until_ns - STABLE_NS, *(span.since_ns for span in spans))
     for span in root.spans:
         if span.is_past and not span.is_probable and span.until_ns > after_ns:
             return span

@@ -7,10 +7,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.incidents.spans import TickFindings
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import ELECTED_CLUE, KEPT_RUNNING_CLUE, Clue, Incident, Votes
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
 
 MAX_CLUES: Final = 32
@@ -93,7 +93,7 @@ def _with_more(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
     return replace(incident, clues=tuple(clues.values()))
 
 
-def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
+def _elections(incident: Incident, facts: RuleContext) -> Iterator[Clue]:
     since_ns = incident.since_ns
     known_leaders = {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
     for span in facts.state.leaderships[-20:]:
@@ -109,7 +109,7 @@ def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
         yield clue
 
 
-def _kept_running(incident: Incident, facts: Facts) -> Iterator[Clue]:
+def _kept_running(incident: Incident, facts: RuleContext) -> Iterator[Clue]:
     """Yield a clue for each member whose uptime, reported after its fault, goes back to before the fault."""
     for fault in incident.faults:
         observer = facts.evidence.valid_observers.get(fault.node)

@@ -10,11 +10,11 @@ from helios_desktop.core.cluster.incidents.title import episodes_of, title_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import Event, one_line
+from helios_desktop.core.model.event import Event, sanitize_line
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Fault, Incident
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.text_utils import as_sentence
 from helios_protocol.timestamps import DurationNs, EpochNs
 
 END_UNKNOWN: Final = "end unknown"
@@ -91,7 +91,7 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
         what=as_sentence(what, *incident.nodes),
         writes=as_sentence(outage, *incident.names) if outage else _other_effect(as_shown),
         sentence=as_shown.sentence,
-        summary=one_line(as_shown.summary("")),
+        summary=sanitize_line(as_shown.summary("")),
     )
 
 

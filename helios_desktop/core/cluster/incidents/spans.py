@@ -6,11 +6,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.facts import KEEP_FIRING_NS, Facts
+from helios_desktop.core.cluster.rules.context import KEEP_FIRING_NS, RuleContext
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Ending, FindingSpan
+from helios_desktop.core.model.incident import EndReason, FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 WHOLE_CLUSTER: Final = ""
@@ -43,7 +43,7 @@ class TickFindings:
         findings: Each new span, paired with its finding.
     """
 
-    def __init__(self, facts: Facts, findings: Iterable[Finding]) -> None:
+    def __init__(self, facts: RuleContext, findings: Iterable[Finding]) -> None:
         self.facts = facts
         self.now_ns = facts.now_ns
         self.spans: dict[tuple[object, ...], FindingSpan] = {}
@@ -171,17 +171,17 @@ class TickFindings:
         member_spans = (other for other in self.spans.values() if other.node == span.node)
         return any(other.cause == span.cause or (is_cause and other.is_lost) for other in member_spans)
 
-    def _ending(self, span: FindingSpan) -> Ending:
+    def _ending(self, span: FindingSpan) -> EndReason:
         rule = RULES[span.cause]
         state = self.facts.state
         if rule.is_permanent:
-            return Ending.EXPIRED
+            return EndReason.EXPIRED
         if span.node != WHOLE_CLUSTER and span.node not in state.members:
-            return Ending.REMOVED
+            return EndReason.REMOVED
 
         restarts = (change for change in state.changes if (change.kind, change.node) == ("restarted", span.node))
         has_restarted = any(span.since_ns <= change.at_ns and change.after_ns <= span.until_ns for change in restarts)
-        return Ending.RESTARTED if has_restarted and rule.scope is Scope.CAUSE else Ending.RECOVERED
+        return EndReason.RESTARTED if has_restarted and rule.scope is Scope.CAUSE else EndReason.RECOVERED
 
     def _is_begin_seen(self, finding: Finding, *, is_lost: bool) -> bool:
         """Return whether the monitor watched before the finding began, and would have found it earlier."""

@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.model.formatting import length_text
-from helios_desktop.core.model.incident import Ending, Fault, Title, nodes_of
+from helios_desktop.core.model.incident import EndReason, Fault, Title, nodes_of
 from helios_protocol.timestamps import NS
 
 _MAX_PARTS: Final = 3
@@ -102,7 +102,7 @@ def _by_time(faults: Part) -> Iterator[Part]:
 def _is_one_at_a_time(part: Part) -> bool:
     """Return whether uptimes prove that several members were restarted, each after the one before was back."""
     is_apart = all(first.until_ns and first.until_ns <= second.since_ns for first, second in pairwise(part))
-    return len(nodes_of(part)) > 1 and is_apart and all(fault.ending is Ending.RESTARTED for fault in part)
+    return len(nodes_of(part)) > 1 and is_apart and all(fault.ending is EndReason.RESTARTED for fault in part)
 
 
 def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
@@ -176,7 +176,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
         is_leader=is_leader,
     )
 
-    if all(fault.ending is Ending.REMOVED for fault in part) and rule.has_end:
+    if all(fault.ending is EndReason.REMOVED for fault in part) and rule.has_end:
         return f"{text}, until {'it was' if len(nodes) == 1 else 'they were'} removed"
     return f"{text}, one at a time" if is_in_turn else text
 

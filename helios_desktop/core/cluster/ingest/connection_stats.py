@@ -17,8 +17,9 @@ from helios_desktop.core.cluster.state import (
     RateSample,
     Traffic,
 )
-from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, one_line
+from helios_desktop.core.model.event import ConnectionEvent, Event, Gap, sanitize_line
 from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.member_report import Sourced
 from helios_desktop.core.model.observation import (
     FAILED,
     MONITOR,
@@ -29,8 +30,7 @@ from helios_desktop.core.model.observation import (
     Observation,
     Phase,
 )
-from helios_desktop.core.model.report import Sourced
-from helios_desktop.core.sources.reader import Reading
+from helios_desktop.core.sources.reader import ParseResult
 from helios_protocol.message_types import PUSHED, topic_of
 from helios_protocol.messages import Malformed, Unknown
 from helios_protocol.timestamps import NS, EpochNs
@@ -49,7 +49,7 @@ _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
 """An unsubscribe counts as confirmed after this time without a message."""
 
 
-def apply_reading(before: ObserverState, reading: Reading[Any], observation: Observation) -> ObserverState:
+def apply_reading(before: ObserverState, reading: ParseResult[Any], observation: Observation) -> ObserverState:
     """Return the observer with the report from a reading, and with updated message counts and freshness.
 
     Args:
@@ -99,24 +99,24 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         after = replace(after, raft_disabled=Sourced(observation.text, observation))
     if reading.is_partly_parsed:
         unread_fields = ", ".join(frame.unread) if frame else ""
-        after = replace(after, skipped=one_line(unread_fields) or "a part")
+        after = replace(after, skipped=sanitize_line(unread_fields) or "a part")
     if reason := _why_not_understood(reading):
         quote = replace(observation, text=observation.text[:_MAX_QUOTE_LENGTH])
         after = replace(after, not_understood=Sourced(reason, quote))
     return after
 
 
-def _why_not_understood(reading: Reading[Any]) -> str:
+def _why_not_understood(reading: ParseResult[Any]) -> str:
     frame = reading.frame
     if frame is not None and isinstance(frame.body, Malformed):
-        return one_line(frame.body.reason)
+        return sanitize_line(frame.body.reason)
     if frame is not None and isinstance(frame.body, Unknown):
-        return one_line(f"its type “{frame.type}” is unknown")
+        return sanitize_line(f"its type “{frame.type}” is unknown")
     return "it does not have the expected form" if reading.is_malformed else ""
 
 
 def _count(
-    traffic: Traffic, reading: Reading[Any], observation: Observation, *, is_status: bool, has_topics: bool
+    traffic: Traffic, reading: ParseResult[Any], observation: Observation, *, is_status: bool, has_topics: bool
 ) -> Traffic:
     counters = traffic.counters
     frame = reading.frame
@@ -354,7 +354,11 @@ def unwatched_since_ns(state: ClusterState) -> EpochNs:
 
 
 def gaps_after(
-    state: ClusterState, before: ObserverState, after: ObserverState, reading: Reading[Any], observation: Observation
+    state: ClusterState,
+    before: ObserverState,
+    after: ObserverState,
+    reading: ParseResult[Any],
+    observation: Observation,
 ) -> tuple[Gaps, list[Gap]]:
     """Open and end the gaps that follow from a change of the connection, or from lost messages.
 

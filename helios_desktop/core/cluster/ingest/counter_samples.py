@@ -9,8 +9,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.interval_means import next_mean
-from helios_desktop.core.cluster.ingest.present_values import present_latency, stats_by_rpc
 from helios_desktop.core.cluster.ingest.sender_clock import next_clock
+from helios_desktop.core.cluster.ingest.staleness import present_latency, stats_by_rpc
 from helios_desktop.core.cluster.state import CounterSample, IntervalMean, ObserverState
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_protocol.messages import DecodedFrame

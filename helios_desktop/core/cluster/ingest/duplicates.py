@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
 from helios_desktop.core.model.event import Event, Fact
-from helios_desktop.core.model.event_budget import event_bytes
+from helios_desktop.core.model.event_cache import event_bytes
+from helios_desktop.core.model.member_report import role_of
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
-from helios_desktop.core.model.report import role_of
 from helios_protocol.message_types import PUSHED
 from helios_protocol.messages import Body, CustomMetrics, PeerChange, Snapshot, StateChange
 

@@ -6,8 +6,8 @@ from helios_desktop.core.cluster.ingest.connection_stats import add_gap, end_gap
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import RECEIVING, Observation
-from helios_desktop.core.model.report import Role
 from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 

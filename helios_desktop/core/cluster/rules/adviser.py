@@ -7,8 +7,8 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.rules.commands import address_arguments, fill, on_host
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Step
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.member_report import MemberReport
+from helios_desktop.core.model.text_utils import members_text
 
 
 class Adviser:

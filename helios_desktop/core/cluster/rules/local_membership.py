@@ -2,10 +2,10 @@
 
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Step, Variant
 from helios_desktop.core.model.incident import Clue
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 
 _ADVICE: Final = (
     Step("Give all nodes the same peers, also in their configuration.", "Each new leader goes by its own list."),
@@ -16,7 +16,7 @@ VARIANTS: Final = {
 }
 
 
-def local_clues(facts: Facts, cause: str, text: str) -> tuple[Clue, ...]:
+def local_clues(facts: RuleContext, cause: str, text: str) -> tuple[Clue, ...]:
     """Return a clue for `Finding.clues` that says that membership changes do not reach the other nodes.
 
     The clue selects this module's `VARIANTS`. The result is empty if the server replicates membership changes.
@@ -29,7 +29,7 @@ def local_clues(facts: Facts, cause: str, text: str) -> tuple[Clue, ...]:
     return () if facts.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
 
 
-def unknown_members(facts: Facts, node: str) -> list[str]:
+def unknown_members(facts: RuleContext, node: str) -> list[str]:
     """Return the sorted ids that are missing from the member list of `node`.
 
     An id is expected if another member lists it or it was recently added, unless it was removed since. The result is

@@ -5,13 +5,13 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.signs import statuses_of, unchanged_statuses
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.health.symptoms import statuses_of, unchanged_statuses
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import is_back
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
-from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue, FindingSpan
+from helios_desktop.core.model.incident import LOST_CLUE, STABLE_NS, Clue, FindingSpan
 from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_protocol.timestamps import NS
 
@@ -21,7 +21,7 @@ SETTLED_NS: Final = 7 * NS
 """After this time, a missing report is not merely late. We chose several polling periods."""
 
 
-def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
+def changes(facts: RuleContext, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
     """Return the recent membership changes or restarts of one kind, oldest first.
 
     Args:
@@ -38,7 +38,7 @@ def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[Mem
     ]
 
 
-def is_awaited(facts: Facts, node: str) -> bool:
+def is_awaited(facts: RuleContext, node: str) -> bool:
     """Return whether a member has never run: its cluster says so, or it was added and has never responded.
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
@@ -56,7 +56,7 @@ def is_awaited(facts: Facts, node: str) -> bool:
     return all(span.reachability is not Reachability.REACHABLE for span in spans)
 
 
-def lost_members(facts: Facts, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
+def lost_members(facts: RuleContext, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
     """Yield the members with this reachability, except members that have never run (`is_awaited`).
 
     Nothing is yielded while two nodes claim the same id.
@@ -97,7 +97,7 @@ def is_closed(observer: ObserverState) -> bool:
     return has_closed or observer.is_refused
 
 
-def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
+def in_hindsight(facts: RuleContext, cause: str) -> Iterator[Finding]:
     """Yield a finding, once, for each member that was silent or seemed stopped, and is back without a restart.
 
     A gateway reports the same error for a node that is stopped and for a node that does not respond to it.
@@ -108,7 +108,7 @@ def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
     """
     spans = facts.state.recent_findings
     for absence in spans:
-        if not absence.is_lost or facts.now_ns - absence.last_ns >= CALM_NS:
+        if not absence.is_lost or facts.now_ns - absence.last_ns >= STABLE_NS:
             continue
         node = absence.node
         observer = facts.evidence.valid_observers.get(node)
@@ -146,7 +146,7 @@ def _proved_cause(absence: FindingSpan, observer: ObserverState, others: Sequenc
     return "frozen" if was_silent and is_undecided else ""
 
 
-def unchanged_index_clues(facts: Facts, kind: str) -> tuple[Clue, ...]:
+def unchanged_index_clues(facts: RuleContext, kind: str) -> tuple[Clue, ...]:
     """Return, as a clue of the rule `kind`, the latest status of a member whose commit index stands still, if any."""
     for node, observer in facts.evidence.valid_observers.items():
         latest = observer.report.status

@@ -14,12 +14,12 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.member_facts import is_any_back
 from helios_desktop.core.cluster.health.round_trips import find_intervals
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.model.health import Finding, Health, Reachability
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.sentences import capitalized, members_text
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.member_report import MemberReport
+from helios_desktop.core.model.text_utils import capitalized, members_text
+from helios_protocol.sorting import sorted_names
 
 HEALTH: Final = "health"
 """This is the topic of all incidents that are not about a standing condition."""
@@ -126,15 +126,15 @@ class Graph:
     is_estimate: bool = False
 
 
-Condition = Callable[[Facts], Iterable[Finding]]
+Condition = Callable[[RuleContext], Iterable[Finding]]
 
 
-def takes_part(facts: Facts, node: str) -> bool:
+def takes_part(facts: RuleContext, node: str) -> bool:
     """Return whether `node`, a key of `facts.members`, is `Reachability.REACHABLE`. Unknown counts as False."""
     return facts.members[node].reachability is Reachability.REACHABLE
 
 
-def is_back(facts: Facts, node: str) -> bool:
+def is_back(facts: RuleContext, node: str) -> bool:
     """Return whether there is evidence that a lost member has returned. Suitable for `Rule.can_see`.
 
     `node`, a key of `facts.members`, must no longer count as lost. It must also be reachable or have a valid report,
@@ -147,11 +147,11 @@ def is_back(facts: Facts, node: str) -> bool:
     return _is_seen(facts, node) or is_any_back(missing, facts.evidence)
 
 
-def _is_seen(facts: Facts, node: str) -> bool:
+def _is_seen(facts: RuleContext, node: str) -> bool:
     return takes_part(facts, node) or node in facts.evidence.valid_observers
 
 
-def is_measured(facts: Facts, node: str) -> bool:
+def is_measured(facts: RuleContext, node: str) -> bool:
     """Return whether a member is `Reachability.REACHABLE` and has a current `Measurement`. Suitable for `Rule.can_see`.
 
     A measurement is current for 3.5 s times the slowdown of polling, unless the server refuses connections. `node` must
@@ -160,7 +160,7 @@ def is_measured(facts: Facts, node: str) -> bool:
     return takes_part(facts, node) and bool(facts.evidence.measurements(node))
 
 
-def has_round_trips(facts: Facts, node: str) -> bool:
+def has_round_trips(facts: RuleContext, node: str) -> bool:
     """Return whether a member is `Reachability.REACHABLE`, and the leader has request statistics of its link.
 
     The link needs at least two intervals in `find_intervals`. For the leader itself, any link counts. `node` must be a
@@ -238,7 +238,7 @@ class Rule:
     doubt: str = ""
     graphs: Sequence[Graph | str] = ()
     refutes: AbstractSet[str] = frozenset()
-    can_see: Callable[[Facts, str], bool] = takes_part
+    can_see: Callable[[RuleContext, str], bool] = takes_part
     is_detail_of_one: bool = False
     mentions_writes: bool = False
     is_planned: bool = False
@@ -276,7 +276,7 @@ class Rule:
         """The keys of `graphs`, in the same order."""
         return [graph.key if isinstance(graph, Graph) else graph for graph in self.graphs]
 
-    def is_visible(self, facts: Facts, node: str) -> bool:
+    def is_visible(self, facts: RuleContext, node: str) -> bool:
         """Return whether the current reports would show this rule's fault, so that no finding means no fault.
 
         Args:
@@ -299,7 +299,7 @@ class Rule:
                 return self.variants[suffix]
         return Variant()
 
-    def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
+    def find(self, facts: RuleContext, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Evaluate the rule, and return its findings with their cause and their clues. `merge` adds the headlines.
 
         Args:

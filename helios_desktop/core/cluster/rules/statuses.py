@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from itertools import takewhile
 
-from helios_desktop.core.model.report import MemberReport, MemberStatus
+from helios_desktop.core.model.member_report import MemberReport, MemberStatus
 
 
 def unchanged(report: MemberReport, value: Callable[[MemberStatus], object]) -> list[MemberStatus]:

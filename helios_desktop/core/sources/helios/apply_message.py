@@ -5,8 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
-from helios_desktop.core.model.report import (
+from helios_desktop.core.model.member_report import (
     KEPT_COUNTS,
     Capabilities,
     Contact,
@@ -20,6 +19,7 @@ from helios_desktop.core.model.report import (
     safe_name,
     with_status,
 )
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
 from helios_protocol.messages import (
     MAX_METRICS,
     CustomMetrics,

@@ -8,11 +8,11 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
-from helios_desktop.core.sources.helios.connection_io import CancelLogin, LogIn, Refresh
+from helios_desktop.core.sources.helios.effects import CancelLogin, LogIn, Refresh
 from helios_desktop.core.sources.helios.rest import login_paths, token_expiry_s
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import is_rejection
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_protocol.timestamps import NS, EpochNs
 
 RENEW_BEFORE_EXPIRY_S: Final = 60.0
@@ -79,7 +79,7 @@ class Tokens:
             return False
         return self._received_ns is None or now_ns - self._received_ns >= int(FRESH_TOKEN_S * NS)
 
-    def apply_login(self, answer: LoginAnswer, now_ns: EpochNs) -> None:
+    def apply_login(self, answer: LoginResponse, now_ns: EpochNs) -> None:
         """Store the token from a login or refresh received at `now_ns`, and schedule its renewal."""
         self._received_ns = now_ns
         self._has_given_up = False
@@ -126,7 +126,7 @@ class Tokens:
         self._has_given_up = permanent
         self.renew_ns = None if permanent else now_ns + int(max(RENEWAL_RETRY_S, retry_after_s) * NS)
 
-    def _life_s(self, answer: LoginAnswer, now_ns: int) -> float:
+    def _life_s(self, answer: LoginResponse, now_ns: int) -> float:
         life_s = answer.expires_in
         if life_s is None:
             # Less reliable, since it depends on the gateway's clock as well.
@@ -189,7 +189,7 @@ class Authenticator:
         self._request = _Request(self._requests)
         return Refresh(self._requests, self._tokens.refresh_token)
 
-    def on_token(self, answer: LoginAnswer, now_ns: EpochNs) -> None:
+    def on_token(self, answer: LoginResponse, now_ns: EpochNs) -> None:
         """End the current request, store its token, and remember the login path that worked.
 
         Check `is_current` first.

@@ -18,13 +18,13 @@ from helios_desktop.core.sources.helios.rest import BODY_TYPES, RAFT_NOT_ENABLED
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of, status_text
 from helios_desktop.core.sources.net.http import HttpClient, parse_retry_after, read_body, read_whole_body
-from helios_desktop.core.sources.net.interception import is_web_page
+from helios_desktop.core.sources.net.proxy_detection import is_web_page
 from helios_desktop.core.sources.source import Download
 from helios_protocol.endpoints import (
     RECORDING_PATH,
     REFRESH_PATH,
-    LoginAnswer,
     LoginRequest,
+    LoginResponse,
     RefreshRequest,
     RestCall,
 )
@@ -140,7 +140,7 @@ class GatewayClient:
         """Close the HTTP session."""
         await self._http.close()
 
-    async def log_in(self, path: str) -> LoginAnswer:
+    async def log_in(self, path: str) -> LoginResponse:
         """Send the endpoint's username and password, and return the new token.
 
         If a proxy blocks this machine, later calls test for that first and do not send the password while the block
@@ -171,8 +171,8 @@ class GatewayClient:
         if self._is_blocked:
             raise CallError(Failure(Cause.INTERCEPTED, self._http.describe_page(status_text(response.status), body)))
 
-    async def refresh(self, refresh_token: str) -> LoginAnswer:
-        """Exchange an earlier `LoginAnswer.refresh_token` for a new access token. Raises `CallError`."""
+    async def refresh(self, refresh_token: str) -> LoginResponse:
+        """Exchange an earlier `LoginResponse.refresh_token` for a new access token. Raises `CallError`."""
         self.redactor.remember(refresh_token)
         return await self._fetch_token(REFRESH_PATH, encode(RefreshRequest(refresh_token)))
 
@@ -292,12 +292,12 @@ class GatewayClient:
             compress=0,
         )
 
-    async def _fetch_token(self, path: str, body: bytes) -> LoginAnswer:
+    async def _fetch_token(self, path: str, body: bytes) -> LoginResponse:
         async with self._http.request(
             hdrs.METH_POST, path, REQUEST_TIMEOUT_S, data=body, headers={"Content-Type": "application/json"}
         ) as response:
             text = await read_body(response, _MAX_BODY_BYTES)
-        token = decode_as(LoginAnswer, text)
+        token = decode_as(LoginResponse, text)
         if isinstance(token, Malformed):
             # The message does not quote the response, which may contain a token anyway.
             intercepted = self._http.find_interception(response, text.decode("utf-8", "replace"))

@@ -10,7 +10,7 @@ from typing import Final
 
 from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Diagnosis, Phase
 from helios_desktop.core.sources.helios.authenticator import Authenticator, Tokens
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     Announce,
     CloseSocket,
     Connect,
@@ -47,7 +47,7 @@ from helios_desktop.core.sources.net.retry import (
     is_rejection,
     needs_user,
 )
-from helios_protocol.endpoints import LoginAnswer, RestCall
+from helios_protocol.endpoints import LoginResponse, RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
@@ -269,7 +269,7 @@ class Connection:
         else:
             self._enter_connecting(cause)
 
-    def _on_token(self, number: int, answer: LoginAnswer, now_ns: int) -> None:
+    def _on_token(self, number: int, answer: LoginResponse, now_ns: int) -> None:
         if not self._authenticator.is_current(number):
             return
         self._authenticator.on_token(answer, now_ns)

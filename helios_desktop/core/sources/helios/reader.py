@@ -13,15 +13,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.observation import (
-    CONNECTED,
-    STATUS_PERIOD_NS,
-    Kind,
-    Observation,
-    Phase,
-    connection_change,
-)
-from helios_desktop.core.model.report import (
+from helios_desktop.core.model.member_report import (
     RESTART_TOLERANCE_NS,
     Capabilities,
     MemberReport,
@@ -30,6 +22,14 @@ from helios_desktop.core.model.report import (
     Sourced,
     role_of,
     safe_name,
+)
+from helios_desktop.core.model.observation import (
+    CONNECTED,
+    STATUS_PERIOD_NS,
+    Kind,
+    Observation,
+    Phase,
+    connection_change,
 )
 from helios_desktop.core.sources.helios.apply_message import (
     apply_contacts,
@@ -40,9 +40,9 @@ from helios_desktop.core.sources.helios.apply_message import (
     latency_by_peer,
 )
 from helios_desktop.core.sources.helios.codec import decode, decode_body
-from helios_desktop.core.sources.helios.dialects import PartialDecoder
+from helios_desktop.core.sources.helios.lenient_decoder import PartialDecoder
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, HISTOGRAM_SOURCE, RAFT_NOT_ENABLED
-from helios_desktop.core.sources.reader import Reader, Reading
+from helios_desktop.core.sources.reader import ParseResult, Reader
 from helios_protocol.json_codec import DECODE_ERRORS, decode_as
 from helios_protocol.message_types import PUSHED
 from helios_protocol.messages import (
@@ -86,7 +86,7 @@ _GO: Final = Capabilities(
 """The Go gateway pushes only two kinds of changes (wire.md §3)."""
 
 
-class Memory(Struct, frozen=True, gc=False):
+class ReaderState(Struct, frozen=True, gc=False):
     """What is needed to read the next message of one gateway.
 
     Attributes:
@@ -136,13 +136,15 @@ class Memory(Struct, frozen=True, gc=False):
         return self.status is not None and self.status.node is not None
 
 
-def read(memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]) -> Reading[Memory]:
-    """Decode one observation of a Helios gateway, and return the updated memory and report in a `Reading`.
+def read(
+    memory: ReaderState, report: MemberReport, observation: Observation, others: Sequence[ReaderState]
+) -> ParseResult[ReaderState]:
+    """Decode one observation of a Helios gateway, and return the updated memory and report in a `ParseResult`.
 
     Invalid input raises no exception.
 
     Args:
-        memory: The decoder's state: `Reading.memory` of the previous call for this gateway, or at first `Memory()`.
+        memory: The decoder's state: `ParseResult.memory` of the previous call for this gateway, or at first `ReaderState()`.
         report: The node's report so far.
         observation: A frame, a REST response, a sent message or a connection change; never a tick.
         others: The decoder's states for the cluster's other Helios gateways.
@@ -157,41 +159,41 @@ def read(memory: Memory, report: MemberReport, observation: Observation, others:
     try:
         phase = connection_change(observation).phase
     except DECODE_ERRORS:
-        return Reading(memory, report)
+        return ParseResult(memory, report)
     if phase not in CONNECTED:
         previous_seq = memory.previous_seq if memory.seq is None else memory.seq
         memory = replace(memory, pings_ns=(), seq=None, previous_seq=previous_seq, early_uptime=None)
-    return Reading(replace(memory, is_live=phase is Phase.LIVE), report, may_resume=memory.previous_seq is not None)
+    return ParseResult(replace(memory, is_live=phase is Phase.LIVE), report, may_resume=memory.previous_seq is not None)
 
 
-def _read_sent(memory: Memory, report: MemberReport, observation: Observation) -> Reading[Memory]:
+def _read_sent(memory: ReaderState, report: MemberReport, observation: Observation) -> ParseResult[ReaderState]:
     request = decode_request(observation.text)
     if isinstance(request, Ping):
         pings_ns = (*memory.pings_ns[-_MAX_PINGS:], observation.received_ns)
-        return Reading(replace(memory, pings_ns=pings_ns), report)
+        return ParseResult(replace(memory, pings_ns=pings_ns), report)
     if not isinstance(request, Subscribe | Unsubscribe):
-        return Reading(memory, report)
+        return ParseResult(memory, report)
 
     topics = request.topics if isinstance(request, Subscribe) else frozenset()
     is_wanted = Topic.STATUS in topics
     memory = replace(memory, wants_status=is_wanted, is_status_due=memory.is_status_due and is_wanted)
-    return Reading(memory, report, topics=topics)
+    return ParseResult(memory, report, topics=topics)
 
 
 def _read_response(
-    memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]
-) -> Reading[Memory]:
+    memory: ReaderState, report: MemberReport, observation: Observation, others: Sequence[ReaderState]
+) -> ParseResult[ReaderState]:
     body_type = BODY_TYPES.get(observation.source.partition("?")[0])
     if body_type is None:
-        return Reading(memory, report)
+        return ParseResult(memory, report)
     if observation.status >= _FIRST_ERROR_STATUS:
-        return Reading(memory, report, is_error=True, is_raft_disabled=RAFT_NOT_ENABLED in observation.text.lower())
+        return ParseResult(memory, report, is_error=True, is_raft_disabled=RAFT_NOT_ENABLED in observation.text.lower())
 
     if observation.source.startswith(HISTOGRAM_SOURCE):
         metric = decode_as(Metric, observation.text)
         if isinstance(metric, Metric) and metric.name:
-            return Reading(memory, apply_means(report, {metric.name: metric}))
-        return Reading(memory, report, is_partly_parsed=True)
+            return ParseResult(memory, apply_means(report, {metric.name: metric}))
+        return ParseResult(memory, report, is_partly_parsed=True)
 
     decoder = PartialDecoder()
     body = decode_body(body_type, observation.text, decoder)
@@ -199,12 +201,14 @@ def _read_response(
     if not is_old:
         memory = _with_naming(memory, body, others)
         memory, report = _apply(memory, report, body, observation, timestamp="")
-    return Reading(memory, report, _capabilities(memory), is_partly_parsed=bool(decoder.unread), is_out_of_order=is_old)
+    return ParseResult(
+        memory, report, _capabilities(memory), is_partly_parsed=bool(decoder.unread), is_out_of_order=is_old
+    )
 
 
 def _read_frame(
-    memory: Memory, report: MemberReport, observation: Observation, others: Sequence[Memory]
-) -> Reading[Memory]:
+    memory: ReaderState, report: MemberReport, observation: Observation, others: Sequence[ReaderState]
+) -> ParseResult[ReaderState]:
     message = decode(observation.text)
     body = message.body
 
@@ -237,7 +241,7 @@ def _read_frame(
     if not is_old:
         memory = _with_naming(memory, body, others)
         memory, report = _apply(memory, report, body, observation, message.timestamp)
-    return Reading(
+    return ParseResult(
         memory,
         report,
         _capabilities(memory),
@@ -255,7 +259,7 @@ def _read_frame(
     )
 
 
-def _capabilities(memory: Memory) -> Capabilities | None:
+def _capabilities(memory: ReaderState) -> Capabilities | None:
     if memory.is_go_gateway:
         return _GO
     if memory.boot is not None:
@@ -263,7 +267,7 @@ def _capabilities(memory: Memory) -> Capabilities | None:
     return None if memory.status is None else _DOCUMENTED
 
 
-def _with_naming(memory: Memory, body: Body, others: Sequence[Memory]) -> Memory:
+def _with_naming(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
     """Decide what it means if a status names no leader. The followers of some servers never do (wire.md §4).
 
     Until a node has named its leader, only an empty name means "no leader", and only if no other node leads that term.
@@ -288,7 +292,7 @@ def _fingerprint(text: str) -> str:
     return text if len(text) <= MAX_TEXT else hashlib.sha256(text.encode(errors="replace")).hexdigest()
 
 
-def _remember_envelope(memory: Memory, message: DecodedFrame, observation: Observation) -> Memory:
+def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: Observation) -> ReaderState:
     # Without a fraction of a second, two different changes can have the same text.
     if type(message.body) in PUSHED and message.seq is None and "." in message.timestamp:
         pushes = (*memory.recent_pushes, _fingerprint(observation.text))
@@ -306,7 +310,7 @@ def _remember_envelope(memory: Memory, message: DecodedFrame, observation: Obser
 # --- Messages that are missing or stale -------------------------------------------------------------------------------
 
 
-def _lost_before(memory: Memory, message: DecodedFrame) -> int | None:
+def _lost_before(memory: ReaderState, message: DecodedFrame) -> int | None:
     """Return how many messages were lost before this one: None if there is no gap, 0 if their number is unknown.
 
     The demo gateway names the previous message in `prev`, and sends an `error` after it has dropped messages. Only that
@@ -320,7 +324,7 @@ def _lost_before(memory: Memory, message: DecodedFrame) -> int | None:
     return 0 if has_gap else None
 
 
-def _missed_statuses(memory: Memory, report: MemberReport, body: Body, observation: Observation) -> int:
+def _missed_statuses(memory: ReaderState, report: MemberReport, body: Body, observation: Observation) -> int:
     """Estimate how many are missing. The Go gateway does not number its messages, but sends a status in each period."""
     last = report.status
     if type(body) is not Status or not (memory.is_go_gateway and memory.is_live and memory.is_status_due):
@@ -331,7 +335,7 @@ def _missed_statuses(memory: Memory, report: MemberReport, body: Body, observati
     return max(0, periods - 1)
 
 
-def _is_stale(memory: Memory, report: MemberReport, message: DecodedFrame, observation: Observation) -> bool:
+def _is_stale(memory: ReaderState, report: MemberReport, message: DecodedFrame, observation: Observation) -> bool:
     """Return whether a status or a role change is older than the last status on the same connection.
 
     After a reconnect nothing is stale: another process may answer there, with another clock.
@@ -366,7 +370,7 @@ def _is_stale(memory: Memory, report: MemberReport, message: DecodedFrame, obser
     return sent_before_ns - sent_ns <= MAX_DELAY_NS and is_right_behind
 
 
-def _is_stale_response(memory: Memory, report: MemberReport, body: Body, observation: Observation) -> bool:
+def _is_stale_response(memory: ReaderState, report: MemberReport, body: Body, observation: Observation) -> bool:
     """Return whether a status from REST is older than the last one on the connection that is still open.
 
     Without a connection a lower uptime means a restart, because responses arrive one at a time.
@@ -396,7 +400,7 @@ def _uptime_ns(status: Status | None) -> int | None:
 # --- The gateway's clock ----------------------------------------------------------------------------------------------
 
 
-def _apply_pong(memory: Memory, now_ns: int, timestamp: str) -> tuple[Memory, int | None]:
+def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[ReaderState, int | None]:
     """Measure the round trip. Also return the part of the clock offset that it cannot explain, if there is a time.
 
     On a slow link several pings are under way, and some can go unanswered. A pong belongs to the last one that was sent
@@ -429,7 +433,7 @@ def _apply_pong(memory: Memory, now_ns: int, timestamp: str) -> tuple[Memory, in
     return memory, unexplained_ns
 
 
-def _earliest_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
+def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
     """Return the earliest time by our clock at which a message was made. On a slow link it arrives seconds later."""
     if sent_ns is None or memory.clock_offset_ns is None:
         earliest_ns = now_ns - memory.rtt_ns
@@ -438,7 +442,7 @@ def _earliest_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
     return min(max(earliest_ns, now_ns - MAX_DELAY_NS - memory.rtt_ns), now_ns)
 
 
-def _offset_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
+def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
     """Return the gateway's clock minus ours. A delay counts as part of it, so that it does not look like silence."""
     if sent_ns is None:
         return memory.clock_offset_ns or 0
@@ -449,8 +453,8 @@ def _offset_ns(memory: Memory, sent_ns: int | None, now_ns: int) -> int:
 
 
 def _apply(
-    memory: Memory, report: MemberReport, body: Body, observation: Observation, timestamp: str
-) -> tuple[Memory, MemberReport]:
+    memory: ReaderState, report: MemberReport, body: Body, observation: Observation, timestamp: str
+) -> tuple[ReaderState, MemberReport]:
     """Apply what `body` reports about the node. `timestamp` is the gateway's own, "" for a REST response."""
     match body:
         case Status():
@@ -482,8 +486,8 @@ def _apply(
 
 
 def _apply_status(
-    memory: Memory, before: MemberReport, status: Status, observation: Observation, timestamp: str
-) -> tuple[Memory, MemberReport]:
+    memory: ReaderState, before: MemberReport, status: Status, observation: Observation, timestamp: str
+) -> tuple[ReaderState, MemberReport]:
     if before.node not in {None, safe_name(status.node_id)}:
         before = MemberReport()
 
@@ -519,8 +523,8 @@ def _apply_status(
 
 
 def _apply_uptime(
-    memory: Memory, before: MemberReport, uptime: Uptime, observation: Observation
-) -> tuple[Memory, MemberReport]:
+    memory: ReaderState, before: MemberReport, uptime: Uptime, observation: Observation
+) -> tuple[ReaderState, MemberReport]:
     report = replace(before, uptime=Sourced(uptime, observation))
     old = before.uptime
     uptime_ns = uptime.current_ns
@@ -589,4 +593,4 @@ def _with_start(
     return replace(report, started_ns=Sourced(started_ns, observation), restart=last_restart)
 
 
-READER: Final = Reader(Memory, Capabilities(), read, status_message=lambda memory: memory.status)
+READER: Final = Reader(ReaderState, Capabilities(), read, status_message=lambda memory: memory.status)

@@ -24,7 +24,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
 from helios_desktop.core.sources.helios.codec import split_frame
 from helios_desktop.core.sources.helios.connection import Connection
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     Announce,
     CancelLogin,
     CancelRead,

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
+from helios_desktop.core.sources.helios.effects import CancelRead, StartRead
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS
 from helios_protocol.endpoints import RestCall
 from helios_protocol.timestamps import NS, EpochNs

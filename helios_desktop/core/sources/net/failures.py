@@ -19,7 +19,7 @@ _SIGN_IN_AGAIN: Final = "Use a new token, or log in with a username and a passwo
 _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
 
 
-class Texts(NamedTuple):
+class FailureTemplate(NamedTuple):
     """The template of a `FailureMessage`. In each text, `{server}` stands for a noun such as "gateway".
 
     Attributes:
@@ -34,177 +34,181 @@ class Texts(NamedTuple):
 
 
 MESSAGES: Final = {
-    Cause.NONE: Texts("", ""),
-    Cause.ASKED: Texts("Disconnected by you", ""),
-    Cause.ADDRESS_REMOVED: Texts("Address removed", "To monitor it again, add it with Edit connection."),
-    Cause.UNKNOWN_HOST: Texts("Host not found (DNS)", "Check the address and your network connection."),
-    Cause.REFUSED: Texts(
+    Cause.NONE: FailureTemplate("", ""),
+    Cause.ASKED: FailureTemplate("Disconnected by you", ""),
+    Cause.ADDRESS_REMOVED: FailureTemplate("Address removed", "To monitor it again, add it with Edit connection."),
+    Cause.UNKNOWN_HOST: FailureTemplate("Host not found (DNS)", "Check the address and your network connection."),
+    Cause.REFUSED: FailureTemplate(
         "Connection refused",
         "Check the port, and that the {server} is running.",
         "nothing is listening on that port",
     ),
-    Cause.UNREACHABLE: Texts("{server} unreachable", "Check the network path to the {server}."),
-    Cause.TIMEOUT: Texts("Connection timed out", "Check the address; a firewall may be dropping packets."),
-    Cause.NO_RESPONSE: Texts(
+    Cause.UNREACHABLE: FailureTemplate("{server} unreachable", "Check the network path to the {server}."),
+    Cause.TIMEOUT: FailureTemplate("Connection timed out", "Check the address; a firewall may be dropping packets."),
+    Cause.NO_RESPONSE: FailureTemplate(
         "Timed out",
         "Check its log: it may be frozen, waiting for a quorum after starting, or at its open file limit.",
         "the {server} accepts connections, but does not respond",
     ),
-    Cause.TLS: Texts(
+    Cause.TLS: FailureTemplate(
         "TLS connection failed",
         "Check the CA file, the client certificate, and the TLS settings of the {server}.",
     ),
-    Cause.PROXY: Texts(
+    Cause.PROXY: FailureTemplate(
         "The proxy did not connect to the {server}",
         "Check the proxy and its variable, or add the host to no_proxy to connect directly.",
     ),
-    Cause.INTERCEPTED: Texts("A proxy or web server responded instead of the {server}", _BYPASS),
-    Cause.PLAIN_TEXT: Texts(
+    Cause.INTERCEPTED: FailureTemplate("A proxy or web server responded instead of the {server}", _BYPASS),
+    Cause.PLAIN_TEXT: FailureTemplate(
         "Blocked",
         "Use https://, or allow an unencrypted connection to this host.",
         "your password or token would be sent unencrypted",
     ),
-    Cause.BAD_CREDENTIALS: Texts("Login failed", "Check them, and log in again.", "wrong username, password or token"),
-    Cause.TOO_MANY_LOGINS: Texts("Too many failed logins", "Wait a few minutes, then try again."),
-    Cause.REST_REFUSED: Texts(
+    Cause.BAD_CREDENTIALS: FailureTemplate(
+        "Login failed", "Check them, and log in again.", "wrong username, password or token"
+    ),
+    Cause.TOO_MANY_LOGINS: FailureTemplate("Too many failed logins", "Wait a few minutes, then try again."),
+    Cause.REST_REFUSED: FailureTemplate(
         "The {server} refuses REST requests, so some data is missing",
         "Log in again. If that does not help, check that this user is an administrator.",
     ),
-    Cause.NOT_ADMIN: Texts(
+    Cause.NOT_ADMIN: FailureTemplate(
         "Access denied",
         "Log in as an administrator.",
         "this {server} requires the admin role",
     ),
-    Cause.NOT_FOUND: Texts(
+    Cause.NOT_FOUND: FailureTemplate(
         "Not found (404)",
         "Check host, port and path of the address.",
         "wrong path, or the {server} does not know this node",
     ),
-    Cause.NOT_HELIOS: Texts(
+    Cause.NOT_HELIOS: FailureTemplate(
         "This is not a Helios {server}",
         "Check the scheme, the port and the path of the address.",
     ),
-    Cause.UNAPPROVED: Texts(
+    Cause.UNAPPROVED: FailureTemplate(
         "Approval needed",
         "To review and approve the change, choose Reconnect now in the app.",
         "the stored password or token was not sent",
     ),
-    Cause.UNSUPPORTED: Texts(
+    Cause.UNSUPPORTED: FailureTemplate(
         "This installation cannot connect to the address", "Install the missing extra, or use another kind of address."
     ),
-    Cause.OTHER_CLUSTER: Texts(
+    Cause.OTHER_CLUSTER: FailureTemplate(
         "Not watched",
         "Add the address of a running {server}.",
         "a {server} had this address earlier, but it may belong to another cluster now",
     ),
-    Cause.SERVER_ERROR: Texts(
+    Cause.SERVER_ERROR: FailureTemplate(
         "The {server} returned a server error (5xx)",
         "If it persists, check the {server}'s log.",
     ),
-    Cause.SERVER_CLOSED: Texts("The {server} closed the connection", "If it persists, check the {server}'s log."),
-    Cause.LOGIN_EXPIRED: Texts("Your session expired", "Log in again."),
-    Cause.REVOKED: Texts(
+    Cause.SERVER_CLOSED: FailureTemplate(
+        "The {server} closed the connection", "If it persists, check the {server}'s log."
+    ),
+    Cause.LOGIN_EXPIRED: FailureTemplate("Your session expired", "Log in again."),
+    Cause.REVOKED: FailureTemplate(
         "Your session was revoked",
         "Log in again. If that fails, ask the {server}'s administrator.",
         "logged out elsewhere, or access removed",
     ),
-    Cause.TOO_SLOW: Texts(
+    Cause.TOO_SLOW: FailureTemplate(
         "Disconnected",
         "If it persists, turn off subscriptions you do not need, or check the load of this machine.",
         "this client could not keep up, and messages were dropped",
     ),
-    Cause.TOO_MANY: Texts(
+    Cause.TOO_MANY: FailureTemplate(
         "Disconnected",
         "It reconnects after a pause. If it persists, please report this bug.",
         "rate limit exceeded",
     ),
-    Cause.UPDATE_NEEDED: Texts(
+    Cause.UPDATE_NEEDED: FailureTemplate(
         "This program is older than the recorder",
         "Update Helios Desktop on this machine. Until then, use the recorder's web page.",
     ),
-    Cause.SILENT: Texts(
+    Cause.SILENT: FailureTemplate(
         "Connection timed out",
         "Check the network path to the {server}, and that it is running.",
         "no data and no reply to pings",
     ),
-    Cause.HUB_NOT_RUNNING: Texts(
+    Cause.HUB_NOT_RUNNING: FailureTemplate(
         "Connected, but the gateway sends nothing",
         "Restart the gateway, and make sure that it starts its WebSocket hub (Gateway.Start).",
         "its WebSocket hub is not running",
     ),
-    Cause.RAFT_NOT_ENABLED: Texts(
+    Cause.RAFT_NOT_ENABLED: FailureTemplate(
         "Connected, but Raft is not enabled on this node",
         "Start the node with Raft enabled, or connect to the gateway of another node.",
     ),
-    Cause.NO_STATUS: Texts(
+    Cause.NO_STATUS: FailureTemplate(
         "Connected, but no status received",
         "Check the {server}'s log for status errors; Raft may be disabled.",
     ),
-    Cause.STATUS_TIMED_OUT: Texts(
+    Cause.STATUS_TIMED_OUT: FailureTemplate(
         "The {server} is running and serves metrics, but no status",
         "Start any stopped members. If all are running, check its log.",
         "it is probably waiting for a quorum, or for its disk",
     ),
-    Cause.SLOW_LINK: Texts(
+    Cause.SLOW_LINK: FailureTemplate(
         "Messages arrive late: the link carries less than the {server} sends",
         "Turn off subscriptions that you do not need, such as custom metrics.",
     ),
-    Cause.STATUS_BY_REST: Texts(
+    Cause.STATUS_BY_REST: FailureTemplate(
         "No status over WebSocket; polling over REST instead",
         "Short events between two polls may be missed. Check the {server}'s log.",
     ),
-    Cause.SOCKET_BLOCKED: Texts(
+    Cause.SOCKET_BLOCKED: FailureTemplate(
         "WebSocket blocked; polling over REST every few seconds",
         "Let the proxy forward WebSocket upgrades for /ws/cluster, or bypass it.",
     ),
-    Cause.MESSAGE_TOO_BIG: Texts(
+    Cause.MESSAGE_TOO_BIG: FailureTemplate(
         "The {server} sent a message that is too large; it was ignored",
         "Turn off subscriptions you do not need, and check the {server} for unusually many members or metrics.",
     ),
-    Cause.TOO_MUCH_DATA: Texts(
+    Cause.TOO_MUCH_DATA: FailureTemplate(
         "Disconnected",
         "It reconnects after a pause. No working {server} sends that much: check its log, and who controls it.",
         "the {server} sent more data than the limit",
     ),
-    Cause.SLEPT: Texts(
+    Cause.SLEPT: FailureTemplate(
         "Disconnected",
         "It reconnects automatically; the missing time shows as a gap.",
         "this machine was asleep or frozen",
     ),
-    Cause.INTERNAL_ERROR: Texts(
+    Cause.INTERNAL_ERROR: FailureTemplate(
         "Disconnected",
         "It reconnects after a pause. The log has the details; please report this bug.",
         "internal error in Helios Desktop",
     ),
 }
-_UNKNOWN: Final = Texts("Connection failed", "")
+_UNKNOWN: Final = FailureTemplate("Connection failed", "")
 """These are the texts for a cause that only a missing plugin has."""
-_MEMBER_MESSAGES: Final[dict[Cause, Texts]] = {}
+_MEMBER_MESSAGES: Final[dict[Cause, FailureTemplate]] = {}
 """These messages replace the messages above for the members of a cluster."""
 _DIAGNOSED: Final = {
-    Diagnosis.FORWARDED_PORT: Texts(
+    Diagnosis.FORWARDED_PORT: FailureTemplate(
         "No connection through the tunnel or forwarded port",
         "Check that the tunnel still works, and then that the {server} is running.",
     ),
-    Diagnosis.LOGIN_REQUIRED: Texts(
+    Diagnosis.LOGIN_REQUIRED: FailureTemplate(
         "The {server} requires a login", "Log in with a username (--user) or a token (HELIOS_TOKEN)."
     ),
-    Diagnosis.TOKEN_EXPIRED: Texts("The token has expired", _SIGN_IN_AGAIN),
-    Diagnosis.TOKEN_REFUSED: Texts("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
-    Diagnosis.NEW_TOKEN_REFUSED: Texts(
+    Diagnosis.TOKEN_EXPIRED: FailureTemplate("The token has expired", _SIGN_IN_AGAIN),
+    Diagnosis.TOKEN_REFUSED: FailureTemplate("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
+    Diagnosis.NEW_TOKEN_REFUSED: FailureTemplate(
         "Logged in, but the new token was refused",
         "A proxy may not pass on the Authorization header, or a load balancer may need sticky sessions.",
     ),
-    Diagnosis.UPGRADE_REFUSED: Texts(
+    Diagnosis.UPGRADE_REFUSED: FailureTemplate(
         "The WebSocket was refused",
         "A proxy may not pass on WebSocket upgrades or the token. Configure it for /ws/cluster, or bypass it.",
     ),
-    Diagnosis.REPLACED: Texts(
+    Diagnosis.REPLACED: FailureTemplate(
         "Something else responds in place of the {server}",
         "This address has worked before. If it persists, check that the proxy passes on requests and WebSockets.",
     ),
-    Diagnosis.LOGIN_INTERCEPTED: Texts("A proxy or web server refused the login", _BYPASS),
-    Diagnosis.BAD_GATEWAY: Texts(
+    Diagnosis.LOGIN_INTERCEPTED: FailureTemplate("A proxy or web server refused the login", _BYPASS),
+    Diagnosis.BAD_GATEWAY: FailureTemplate(
         "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
     ),
 }
@@ -310,9 +314,9 @@ class FailureTexts:
         next_steps: Override only the advice.
     """
 
-    messages: Mapping[Cause, Texts] = field(default_factory=dict)
-    member_messages: Mapping[Cause, Texts] = field(default_factory=dict)
-    diagnosed: Mapping[Diagnosis, Texts] = field(default_factory=dict)
+    messages: Mapping[Cause, FailureTemplate] = field(default_factory=dict)
+    member_messages: Mapping[Cause, FailureTemplate] = field(default_factory=dict)
+    diagnosed: Mapping[Diagnosis, FailureTemplate] = field(default_factory=dict)
     next_steps: Mapping[Diagnosis, str] = field(default_factory=dict)
 
 

@@ -19,9 +19,9 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of, status_text
-from helios_desktop.core.sources.net.interception import interception, is_web_page, page_title
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_request
 from helios_desktop.core.sources.net.proxies import Proxy, proxy_of, through
+from helios_desktop.core.sources.net.proxy_detection import interception, is_web_page, page_title
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 from helios_desktop.core.system.version import PROGRAM, program_version

@@ -14,7 +14,7 @@ from helios_desktop.core.sources.net.failures import Failure, detail_of
 from helios_desktop.core.sources.net.proxies import Proxy, through
 from helios_desktop.core.sources.net.tls import TrustError
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
-from helios_system.portable import system_reason
+from helios_system.compat import system_reason
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
 """Connecting can raise these errors. The errors of ssl and timeouts are OSErrors."""

@@ -19,7 +19,7 @@ from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failu
 from helios_desktop.core.sources.net.proxies import Proxy, proxy_of
 from helios_desktop.core.sources.net.tls import SYSTEM_TLS
 from helios_desktop.core.sources.net.x509 import X509, read_der
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from helios_system.sockets import client_socket
 
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25

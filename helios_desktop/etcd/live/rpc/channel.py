@@ -15,7 +15,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.etcd.live.connector import Connector, PortConnection
 from helios_desktop.etcd.live.rpc.calls import Call
-from helios_desktop.etcd.live.rpc.web_server import find_http_1_proxy
+from helios_desktop.etcd.live.rpc.proxy_detection import find_http_1_proxy
 
 MAX_RESPONSE_BYTES: Final = 256 * 1024
 """This much can arrive from one call to the next. A status has 100 bytes, and a member list 100 per member."""

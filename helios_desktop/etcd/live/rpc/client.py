@@ -20,7 +20,7 @@ from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.channel import GrpcChannel
-from helios_desktop.etcd.live.rpc.web_server import find_http_2_proxy
+from helios_desktop.etcd.live.rpc.proxy_detection import find_http_2_proxy
 from helios_protocol.messages import MAX_MEMBERS
 from helios_system.timeouts import patient_timeout
 

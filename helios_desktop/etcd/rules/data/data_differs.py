@@ -6,27 +6,27 @@ from itertools import permutations
 from typing import Final
 
 from helios_desktop.core.cluster.health.data_comparison import confirmed_difference
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.member_report import MemberReport
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import find_alarm
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 
 _CONFIRMATIONS: Final = 3
 """This number gave no false alarms in our runs. etcd reads the revision before the indices, so it can be too low."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.recent(cause="split_brain") is not None:
         return
     if finding := _by_hashes(facts) or _by_revisions(facts) or _by_alarm(facts):
         yield finding
 
 
-def _by_hashes(facts: Facts) -> Finding | None:
+def _by_hashes(facts: RuleContext) -> Finding | None:
     comparison = confirmed_difference(facts.state)
     if comparison is None:
         return None
@@ -42,7 +42,7 @@ def _by_hashes(facts: Facts) -> Finding | None:
     )
 
 
-def _by_revisions(facts: Facts) -> Finding | None:
+def _by_revisions(facts: RuleContext) -> Finding | None:
     reports = {node: observer.report for node, observer in facts.evidence.valid_observers.items()}
     revisions = {pair for report in reports.values() for pair in _revisions(report)}
     if len(dict(revisions)) == len(revisions):
@@ -87,7 +87,7 @@ def _revisions(report: MemberReport) -> Iterator[tuple[tuple[object, ...], int]]
             yield (status.leader, status.term, status.applied_index), status.revision
 
 
-def _by_alarm(facts: Facts) -> Finding | None:
+def _by_alarm(facts: RuleContext) -> Finding | None:
     alarm = find_alarm(facts, "corrupt")
     if alarm is None:
         return None
@@ -101,7 +101,7 @@ def _by_alarm(facts: Facts) -> Finding | None:
     )
 
 
-def _is_compared(facts: Facts, node: str) -> bool:
+def _is_compared(facts: RuleContext, node: str) -> bool:
     reports = {member: observer.report for member, observer in facts.evidence.valid_observers.items()}
     own = reports.pop(node, None)
     if own is None:

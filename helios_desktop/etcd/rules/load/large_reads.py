@@ -8,12 +8,12 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import MB, age_text, count_text, size_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import Measurement, MemberReport
+from helios_desktop.core.model.member_report import Measurement, MemberReport
 from helios_desktop.etcd.rules.metrics import per_second, start_ns
 from helios_protocol.timestamps import NS
 
@@ -78,7 +78,7 @@ def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
     return min(filter(None, before), default=peak), peak
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, observer in facts.evidence.observers.items():
         report = observer.report
         large_reads = _large_reads(report.measurements)

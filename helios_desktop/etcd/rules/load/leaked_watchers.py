@@ -6,11 +6,11 @@ Watchers that only move to it from another member do not count.
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, Step, is_measured
 from helios_desktop.core.model.formatting import count_text, rough_age_text, size_text
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.report import MemberReport, Usage
+from helios_desktop.core.model.member_report import MemberReport, Usage
 from helios_desktop.etcd.rules.metrics import measured_members
 from helios_desktop.etcd.rules.trend import steady_growth
 from helios_protocol.timestamps import NS
@@ -40,7 +40,7 @@ def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
     return first if is_jump or is_open else None
 
 
-def _added_in_cluster(facts: Facts, since_ns: int) -> int:
+def _added_in_cluster(facts: RuleContext, since_ns: int) -> int:
     """Return by how many the watchers of all members have risen. A member that is down has lost its watchers."""
     added = 0
     for node, observer in facts.evidence.observers.items():
@@ -52,7 +52,7 @@ def _added_in_cluster(facts: Facts, since_ns: int) -> int:
     return added
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         last = report.measurements[-1]
         is_open = facts.recent(node, "leaked_watchers") is not None

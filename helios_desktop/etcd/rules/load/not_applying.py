@@ -3,18 +3,18 @@
 import dataclasses
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.load import not_applying
 from helios_desktop.core.cluster.rules.statuses import unchanged
 from helios_desktop.core.model.health import Finding
 from helios_desktop.etcd.rules.metrics import covers, standstill
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     return (found for found in not_applying.RULE.condition(facts) if not _has_other_cause(facts, found.nodes[0]))
 
 
-def _has_other_cause(facts: Facts, node: str) -> bool:
+def _has_other_cause(facts: RuleContext, node: str) -> bool:
     report = facts.evidence.valid_observers[node].report
     latest = facts.evidence.measurements(node)[-2:]
     if covers(facts, standstill(facts, report)):

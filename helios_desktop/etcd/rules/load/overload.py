@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Final
 
-from helios_desktop.core.cluster.health.signs import is_behind
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.health.symptoms import is_behind
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.cluster.rules.statuses import unchanged
 from helios_desktop.core.model.formatting import count_text
@@ -15,7 +15,7 @@ from helios_desktop.etcd.rules.metrics import measured_members
 _FAST_SYNC_MS: Final = 50  # our choice, fitted to runs with faults: with slower syncs, the disk may be the cause
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         if not is_behind(facts.evidence, node):
             continue

@@ -4,11 +4,11 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.text_utils import members_text
 from helios_desktop.etcd.rules import procedures
 from helios_protocol.timestamps import NS
 
@@ -17,7 +17,7 @@ _UPGRADE_NS: Final = 3_600 * NS
 _VERSION: Final = re.compile(r"v?([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})")
 
 
-def _versions(facts: Facts) -> dict[str, tuple[int, ...]]:
+def _versions(facts: RuleContext) -> dict[str, tuple[int, ...]]:
     versions = {}
     for node in sorted(facts.members):
         status = facts.evidence.status(node)
@@ -26,7 +26,7 @@ def _versions(facts: Facts) -> dict[str, tuple[int, ...]]:
     return versions
 
 
-def _running_since_ns(facts: Facts, node: str) -> int:
+def _running_since_ns(facts: RuleContext, node: str) -> int:
     """Return a time since which the process has certainly run. Without its uptime, that is the time of connecting."""
     observer = facts.evidence.valid_observers[node]
     start = observer.report.started_ns
@@ -36,7 +36,7 @@ def _running_since_ns(facts: Facts, node: str) -> int:
     return opened_ns or facts.now_ns
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     versions = _versions(facts)
     if len(set(versions.values())) < 2:
         return

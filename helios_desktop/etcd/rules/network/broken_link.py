@@ -8,13 +8,13 @@ from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.health import Finding, Writes
-from helios_desktop.core.model.incident import CALM_NS
-from helios_desktop.core.model.report import MemberReport
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.incident import STABLE_NS
+from helios_desktop.core.model.member_report import MemberReport
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.etcd.rules.metrics import measured_members, streak
 from helios_protocol.timestamps import NS
 
@@ -27,7 +27,7 @@ _COUNTS: Final = 2
 _COUNTS_WITHOUT_MEMBER: Final = 4  # by then, the other end has counted its links too: that takes up to 8 s
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     reports = dict(measured_members(facts))
     unexplained = {node: _unexplained(facts, node, report) for node, report in reports.items()}
     missing = {node: count for node, count in unexplained.items() if count > 0}
@@ -44,9 +44,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
             yield Finding(nodes=nodes, text=text, evidence=report.measured, since_ns=since_ns)
 
 
-def _ends(facts: Facts, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
+def _ends(facts: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
     """Return the member that all missing links have in common, or both ends of a cut. A count names no peer."""
-    earlier_ends = tuple(node for node in missing if facts.recent(node, "broken_link", CALM_NS))
+    earlier_ends = tuple(node for node in missing if facts.recent(node, "broken_link", STABLE_NS))
     if earlier_ends:
         return earlier_ends
     if facts.leadership.leader is None or _disturbed(facts):
@@ -68,7 +68,7 @@ def _ends(facts: Facts, missing: Mapping[str, int], peers: int) -> tuple[str, ..
     return tuple(missing)
 
 
-def _disturbed(facts: Facts) -> set[str]:
+def _disturbed(facts: RuleContext) -> set[str]:
     """Return the members that were lately lost, or seemed to lose packets.
 
     A full count does not show that their links are back: the delayed heartbeats of one link make up for another.
@@ -78,7 +78,7 @@ def _disturbed(facts: Facts) -> set[str]:
     return nodes | {node for node in facts.members if dropouts_ns(facts, node)}
 
 
-def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
+def _unexplained(facts: RuleContext, node: str, report: MemberReport) -> int:
     """Return how many more links a member misses than there are peers with another fault."""
     evidence = facts.evidence
     last = report.measurements[-1]
@@ -102,7 +102,7 @@ def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
     return evidence.missing_links(node) - (len(facts.members) - len(sound_members))
 
 
-def _counts_links(facts: Facts, node: str) -> bool:
+def _counts_links(facts: RuleContext, node: str) -> bool:
     """Return whether the member has all links that it can have."""
     if not is_measured(facts, node) or facts.evidence.measurements(node)[-1].links is None:
         return False

@@ -7,7 +7,7 @@ nothing: then mostly large packets are dropped (MTU). Or one follower loses its 
 import dataclasses
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network import packet_loss
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.rule import has_round_trips, takes_part
@@ -16,7 +16,7 @@ from helios_desktop.etcd.rules.metrics import blocked_sending, covers, measured_
 from helios_protocol.timestamps import NS
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if (leader := facts.leadership.leader) is not None:
         yield from _missing_entries(facts, leader)
     yield from packet_loss.RULE.condition(facts)
@@ -28,7 +28,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             )
 
 
-def _missing_entries(facts: Facts, leader: str) -> Iterator[Finding]:
+def _missing_entries(facts: RuleContext, leader: str) -> Iterator[Finding]:
     leader_status = facts.evidence.status(leader)
     reports = dict(measured_members(facts))
     do_writes_wait = any(report.measurements[-1].pending for report in reports.values())
@@ -62,7 +62,7 @@ def _missing_entries(facts: Facts, leader: str) -> Iterator[Finding]:
     return blame(facts, "packet_loss", findings, is_good)
 
 
-def _has_traffic(facts: Facts, node: str) -> bool:
+def _has_traffic(facts: RuleContext, node: str) -> bool:
     has_synced = any(measurement.syncs for measurement in facts.evidence.measurements(node)[-2:])
     return (has_synced and takes_part(facts, node)) or has_round_trips(facts, node)
 

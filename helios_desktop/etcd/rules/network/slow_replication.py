@@ -12,14 +12,20 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.signs import BEYOND_DISTANCE_MS, is_behind, is_starved, slow_wait_s, waiting_s
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.health.symptoms import (
+    BEYOND_DISTANCE_MS,
+    is_behind,
+    is_starved,
+    slow_wait_s,
+    waiting_s,
+)
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network import slow_replication
 from helios_desktop.core.cluster.rules.rule import has_round_trips, takes_part
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.report import PeerRoundTrip, Sourced
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.member_report import PeerRoundTrip, Sourced
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _LONG_MS: Final = 150  # as in etcd's own alert rules
@@ -32,11 +38,11 @@ _OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreach
 _FAST_SYNC_MS: Final = 50.0  # our choice: a tenth of a slow write
 
 
-def _find(facts: Facts) -> list[Finding]:
+def _find(facts: RuleContext) -> list[Finding]:
     return [*slow_replication.RULE.condition(facts), *_slow_probes(facts), *_waiting_writes(facts)]
 
 
-def _slow_probes(facts: Facts) -> Iterator[Finding]:
+def _slow_probes(facts: RuleContext) -> Iterator[Finding]:
     """Both ends must agree: the peers of a paused process measure long round trips, while it measures none."""
     slow_links = {}
     for ends in combinations(sorted(facts.members), 2):
@@ -57,14 +63,14 @@ def _slow_probes(facts: Facts) -> Iterator[Finding]:
     )
 
 
-def _probes(facts: Facts, node: str) -> dict[str, Sourced[PeerRoundTrip]]:
+def _probes(facts: RuleContext, node: str) -> dict[str, Sourced[PeerRoundTrip]]:
     """Return the current round trips of a member that takes part, by the id of the peer."""
     observer = facts.evidence.observers.get(node)
     known = observer.report.round_trips if observer is not None and takes_part(facts, node) else {}
     return {peer: probe for peer, probe in known.items() if facts.now_ns - probe.at_ns <= 1.5 * _PROBE_NS}
 
 
-def _long_probe(facts: Facts, node: str, peer: str) -> Sourced[PeerRoundTrip] | None:
+def _long_probe(facts: RuleContext, node: str, peer: str) -> Sourced[PeerRoundTrip] | None:
     probe = _probes(facts, node).get(facts.state.members[peer].member_id)
     if probe is None or min(probe.value.ms, probe.value.before_ms) < _LONG_MS:
         return None
@@ -72,7 +78,7 @@ def _long_probe(facts: Facts, node: str, peer: str) -> Sourced[PeerRoundTrip] | 
     return None if is_explained or probe.value.ms < _FADING * probe.value.before_ms else probe
 
 
-def _waiting_writes(facts: Facts) -> Iterator[Finding]:
+def _waiting_writes(facts: RuleContext) -> Iterator[Finding]:
     """A write waits for the disks, for its turn to be applied, and for a round trip. This singles out no member."""
     evidence = facts.evidence
     nodes = facts.writes.troubled

@@ -8,16 +8,16 @@ import dataclasses
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.process import crash_loop
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.series_limits import CRASH_LOOP_RESTARTS
+from helios_desktop.core.model.thresholds import CRASH_LOOP_RESTARTS
 
 _IN_TURN_RESTARTS: Final = 2
 """This many are enough if another member has as many, at other times. A rolling restart has one per member."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     series = (crash_loop.recent_restarts(facts, node) for node in facts.members)
     repeats = [restarts[-1] for restarts in series if len(restarts) >= _IN_TURN_RESTARTS]
     is_in_turn = any(earlier.at_ns < later.after_ns for earlier in repeats for later in repeats)

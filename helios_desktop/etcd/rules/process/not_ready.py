@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding
@@ -15,7 +15,7 @@ _START_NS: Final = 15 * NS
 """We assume that a normal start takes less time."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     # Without a leader, no member can finish its start.
     if facts.leadership.exists:
         for member in lost_members(facts):

@@ -6,12 +6,12 @@ The alert is critical if no member is known to accept clients.
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.report import RESERVED_FILES, Measurement, MemberReport
+from helios_desktop.core.model.member_report import RESERVED_FILES, Measurement, MemberReport
 from helios_desktop.etcd.rules.metrics import measured_members
 
 _NEAR_PERCENT: Final = 80
@@ -40,7 +40,7 @@ def _percent(report: MemberReport) -> float | None:
     )
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     are_all_full = all(report.measurements[-1].is_at_file_limit for _node, report in measured_members(facts))
     for node, report in measured_members(facts):
         latest = report.measurements[-1]
@@ -69,7 +69,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         )
 
 
-def _counts_files(facts: Facts, node: str) -> bool:
+def _counts_files(facts: RuleContext, node: str) -> bool:
     """A process that cannot open another file cannot count them either."""
     measurements = facts.evidence.measurements(node)
     return bool(measurements) and measurements[-1].open_files is not None

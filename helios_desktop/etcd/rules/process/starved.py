@@ -5,8 +5,8 @@ A delay that a slow or lossy link of the monitor can explain does not count, nor
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.health.signs import is_starved
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.health.symptoms import is_starved
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding
@@ -14,7 +14,7 @@ from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import measured_members, start_ns
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         # A lack of processor time does not explain lost links.
         if is_starved(facts.evidence, node) and not (facts.members[node].is_lost and facts.evidence.is_cut_off(node)):

@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.etcd.rules.metrics import measured_members, start_ns, streak
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         if (last := report.measurements[-1]).is_defragmenting:
             yield Finding(

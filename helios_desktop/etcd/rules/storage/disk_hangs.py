@@ -2,12 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
 from helios_desktop.core.cluster.rules.statuses import unchanged
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import Measurement, MemberReport, Role
+from helios_desktop.core.model.member_report import Measurement, MemberReport, Role
 from helios_desktop.etcd.rules.metrics import (
     STANDS_NS,
     blocked_sending,
@@ -19,7 +19,7 @@ from helios_desktop.etcd.rules.metrics import (
 )
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.recent(cause="packet_loss") is not None:
         return  # a member whose connections are blocked sends and syncs nothing either
     for node, report in measured_members(facts):
@@ -44,13 +44,13 @@ def _find(facts: Facts) -> Iterator[Finding]:
             )
 
 
-def _standstill_in_term(facts: Facts, report: MemberReport) -> list[Measurement]:
+def _standstill_in_term(facts: RuleContext, report: MemberReport) -> list[Measurement]:
     """Return the standstill without the time before the member's last election, in which it waited for a leader."""
     since_ns = max((reported.at_ns for reported in (report.term, report.role) if reported is not None), default=0)
     return [measurement for measurement in standstill(facts, report) if measurement.at_ns > since_ns]
 
 
-def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
+def _has_work(facts: RuleContext, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
     if not report.statuses:
         # Its status can time out from the start. Only a member that has a leader keeps writes for so long.
         return report.timed_out is not None and all(measurement.pending for measurement in still)
@@ -73,7 +73,7 @@ def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Mea
     return is_leader_still and has_writes
 
 
-def _works(facts: Facts, node: str) -> bool:
+def _works(facts: RuleContext, node: str) -> bool:
     """Return whether the member syncs or sends again. A hanging disk is quiet once the clients have given up."""
     if not takes_part(facts, node):
         return False

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from typing import Final
 
-from helios_desktop.core.cluster.health.signs import is_behind
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.health.symptoms import is_behind
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import count_text, latency_text
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.report import Measurement, MemberReport
+from helios_desktop.core.model.member_report import Measurement, MemberReport
 from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
 from helios_protocol.timestamps import NS
 
@@ -35,7 +35,7 @@ def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
     return compaction
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         during = _compaction(report.measurements)
         if not during or facts.members[node].is_lost:
@@ -82,7 +82,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         )
 
 
-def _waits(facts: Facts, node: str, report: MemberReport) -> bool:
+def _waits(facts: RuleContext, node: str, report: MemberReport) -> bool:
     return is_behind(facts.evidence, node) and not report.measurements[-1].is_defragmenting
 
 

@@ -3,7 +3,7 @@
 from functools import partial
 
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Scope, Step, is_measured
-from helios_desktop.core.model.report import MemberReport
+from helios_desktop.core.model.member_report import MemberReport
 from helios_desktop.etcd.rules.metrics import NEARLY_FULL, quota_share
 from helios_desktop.etcd.rules.storage.space import FREE_SPACE, find_lack_of_space, remedies
 

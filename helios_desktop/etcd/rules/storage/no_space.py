@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding, Health
@@ -28,7 +28,7 @@ _DISARM: Final = Step(
 )
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     alarm = find_alarm(facts, "no_space")
     if alarm is None:
         return

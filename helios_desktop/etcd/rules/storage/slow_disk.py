@@ -10,14 +10,14 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.signs import HICCUP_MS, STARVED_MS, is_starved
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.health.symptoms import HICCUP_MS, STARVED_MS, is_starved
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
 from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import DiskWrites, Measurement, MemberReport
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.member_report import DiskWrites, Measurement, MemberReport
+from helios_desktop.core.model.text_utils import plural
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
 from helios_protocol.timestamps import NS
@@ -33,7 +33,7 @@ _LASTS_NS: Final = 8 * NS
 """A disk is no longer slow after this time of fast writes. We chose it so that the finding does not flap."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         if not is_starved(facts.evidence, node):
             names = dict.fromkeys(writes.name for measurement in report.measurements for writes in measurement.writes)
@@ -61,7 +61,7 @@ def _last_slow_period(samples: list[tuple[Measurement, DiskWrites]]) -> list[tup
     return max(periods, key=lambda period: period[-1][0].at_ns, default=[])
 
 
-def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Finding | None:
+def _slow_writes(facts: RuleContext, node: str, report: MemberReport, name: str) -> Finding | None:
     samples = [
         (measurement, writes)
         for measurement in report.measurements
@@ -131,7 +131,7 @@ def _p99_ms(writes: DiskWrites) -> float:
     return writes.stats.max_value_ms if writes.stats.p99_value_ms is None else writes.stats.p99_value_ms
 
 
-def _has_written_fast(facts: Facts, node: str) -> bool:
+def _has_written_fast(facts: RuleContext, node: str) -> bool:
     measurements = facts.evidence.measurements(node)
     is_fast = any(not _is_slow(measurement, writes) for measurement in measurements for writes in measurement.writes)
     return takes_part(facts, node) and is_fast

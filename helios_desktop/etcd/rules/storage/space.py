@@ -7,13 +7,13 @@ One lack of space is one incident, whose cause is `key_flood` or `no_compaction`
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Step, Variant
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import CALM_NS, Clue
-from helios_desktop.core.model.report import MemberReport, Usage
+from helios_desktop.core.model.incident import STABLE_NS, Clue
+from helios_desktop.core.model.member_report import MemberReport, Usage
 from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.etcd.rules.trend import SteadyGrowth, steady_growth
@@ -94,13 +94,13 @@ class _Forecast(NamedTuple):
     left_ns: int
 
 
-def quota_shares(facts: Facts) -> dict[str, float]:
+def quota_shares(facts: RuleContext) -> dict[str, float]:
     """Return the share of its quota that each member uses, as far as that is known."""
     shares = {node: quota_share(report) for node, report in measured_members(facts)}
     return {node: share for node, share in shares.items() if share is not None}
 
 
-def fullest(facts: Facts) -> tuple[float, str]:
+def fullest(facts: RuleContext) -> tuple[float, str]:
     """Return the largest share of a quota that is used, and its member; 0 and "" if that is unknown."""
     shares = ((share, node) for node, share in quota_shares(facts).items())
     return max(shares, default=(0.0, ""))
@@ -249,10 +249,10 @@ def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> 
     return (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
 
 
-def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
+def find_lack_of_space(facts: RuleContext, rule: str) -> Iterator[Finding]:
     """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
     share, node = fullest(facts)
-    open_cause = next((cause for cause in _CAUSES if facts.recent("", cause, CALM_NS)), "")
+    open_cause = next((cause for cause in _CAUSES if facts.recent("", cause, STABLE_NS)), "")
     if not node or (open_cause in _ROOT_CAUSES and open_cause != rule):
         return
 
@@ -299,7 +299,7 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     )
 
 
-def _is_urgent(facts: Facts, report: MemberReport) -> bool:
+def _is_urgent(facts: RuleContext, report: MemberReport) -> bool:
     """Return whether the database has stayed almost full. One that is filled at once has the alert of its alarm."""
     latest = report.measurements[-1]
     earlier = [usage for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS]

@@ -3,18 +3,18 @@
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.series_limits import EXPIRES_DAYS
+from helios_desktop.core.model.thresholds import EXPIRES_DAYS
 from helios_protocol.timestamps import DAY_NS, NS, format_timestamp
 
 URGENT_DAYS: Final = 7  # our choice: the renewal cannot wait for another week
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     certificates = {
         node: observer.report.certificate
         for node, observer in facts.evidence.observers.items()
@@ -37,7 +37,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             )
 
 
-def _has_certificate(facts: Facts, node: str) -> bool:
+def _has_certificate(facts: RuleContext, node: str) -> bool:
     observer = facts.evidence.valid_observers.get(node)
     return observer is not None and observer.report.certificate is not None
 

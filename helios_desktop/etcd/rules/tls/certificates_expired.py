@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.model.health import Finding, Health
 from helios_protocol.timestamps import NS, format_timestamp
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     voters = facts.evidence.voters
     reports = (observer.report for node, observer in facts.evidence.observers.items() if node in voters)
     known = [report.certificate for report in reports if report.certificate is not None]

@@ -15,7 +15,7 @@ from nats.js.errors import APIError
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.core.system.certificates import system_context
-from helios_desktop.service.recorder.nats.access import NatsAccess
+from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 
 if TYPE_CHECKING:
     from nats.aio.transport import TcpTransport
@@ -133,7 +133,7 @@ class NatsConnection:
         error: The last failure, or None. The caller resets it after a success.
     """
 
-    def __init__(self, access: NatsAccess, *, allows_plain_text: bool) -> None:
+    def __init__(self, access: NatsConfig, *, allows_plain_text: bool) -> None:
         self.access = access
         self._allows_plain_text = allows_plain_text
         self.client = NatsClient(allows_plain_text=allows_plain_text)

@@ -23,9 +23,9 @@ from nats.aio.msg import Msg
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.service.recorder.nats.access import NatsAccess
+from helios_desktop.service.recorder.nats.assignment import Presence, should_watch, watchers
 from helios_desktop.service.recorder.nats.client import NatsConnection
-from helios_desktop.service.recorder.nats.division import Presence, should_watch, watchers
+from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.recordings import SharedRecordings
 from helios_desktop.service.recorder.nats.shared_cluster import SharedCluster
 from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, SharingError, pack, shared_name, unpack
@@ -118,7 +118,7 @@ class Coordinator:
         is_starting: Whether the other recorders are still unknown.
     """
 
-    def __init__(self, access: NatsAccess, configs: list[ClusterConfig], settings: SettingsFile, address: str) -> None:
+    def __init__(self, access: NatsConfig, configs: list[ClusterConfig], settings: SettingsFile, address: str) -> None:
         """Create the clusters. Nothing connects to NATS until `run` is called."""
         self.name = shared_name(f"{socket.gethostname()}-{_digest((address, str(journal_folder())))}")
         self.problem = ""

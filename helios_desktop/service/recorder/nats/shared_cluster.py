@@ -15,15 +15,15 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
-from helios_desktop.service.recorder.checks import why_not_observing
-from helios_desktop.service.recorder.nats.division import WATCHERS, WatchQuality
+from helios_desktop.core.monitor.journaling import journal_of, notification_log_of
+from helios_desktop.service.recorder.nats.assignment import WATCHERS, WatchQuality
 from helios_desktop.service.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
 from helios_desktop.service.recorder.nats.shared_alerts import SharedAlerts
 from helios_desktop.service.recorder.nats.shared_overview import describe_shared, pack_overview
 from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, shared_name
 from helios_desktop.service.recorder.observed_cluster import ObservedCluster, Watching
 from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
+from helios_desktop.service.recorder.readiness_checks import why_not_observing
 from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import Tasks
 

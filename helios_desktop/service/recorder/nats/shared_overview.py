@@ -16,10 +16,10 @@ from helios_desktop.core.cluster.incidents.rows import IncidentRow
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.service.overview import MAX_INCIDENTS, Overview
-from helios_desktop.service.recorder.checks import slowdown_of
 from helios_desktop.service.recorder.nats.storage import SharingError, pack, unpack
 from helios_desktop.service.recorder.overload import SLOWED
 from helios_desktop.service.recorder.readiness import Check
+from helios_desktop.service.recorder.readiness_checks import slowdown_of
 from helios_protocol.timestamps import EpochNs
 
 

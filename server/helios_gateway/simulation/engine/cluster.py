@@ -10,8 +10,8 @@ from helios_gateway.simulation.engine.faults import (
     FaultError,
     Freeze,
     Heal,
-    Lose,
     NetworkFault,
+    PacketLoss,
     Partition,
     Remove,
     Slow,
@@ -153,7 +153,7 @@ class RaftCluster(World):
                 self.network.heal(None if nodes is None else self._existing(frozenset(nodes)))
             case Slow(delay_ms, node, jitter_ms):
                 self.network.set_delay(self._link(node), delay_ms / 1e3, jitter_ms / 1e3)
-            case Lose(loss, node):
+            case PacketLoss(loss, node):
                 self.network.set_loss(self._link(node), loss)
 
     def start(self, node: str, *, empty_disk: bool = False) -> None:

@@ -113,7 +113,7 @@ class SlowDisk(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault
     delay_ms: float
 
 
-class Lose(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="lose"):
+class PacketLoss(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="lose"):
     """Drop a share (0 to 1) of the messages from and to a node, by default of all messages. 0 ends the fault."""
 
     loss: float
@@ -142,7 +142,7 @@ class AdvanceTime(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fa
 
 ProcessFault = Stop | Start | Freeze | Thaw | SlowDisk | TakeSnapshot
 MembershipFault = Add | Remove | Transfer
-NetworkFault = Partition | Heal | Slow | Lose
+NetworkFault = Partition | Heal | Slow | PacketLoss
 ClusterFault = ProcessFault | MembershipFault | NetworkFault
 TimeFault = Speed | Pause | Resume | AdvanceTime
 Fault = ClusterFault | TimeFault
@@ -160,7 +160,7 @@ def check(fault: Fault) -> None:
             _check_range("jitter_ms", jitter_ms, 0.0, MAX_DELAY_MS)
         case SlowDisk(_, delay_ms):
             _check_range("delay_ms", delay_ms, 0.0, MAX_DELAY_MS)
-        case Lose(loss):
+        case PacketLoss(loss):
             _check_range("loss", loss, 0.0, 1.0)
         case Partition(nodes):
             _check_names(nodes)

@@ -43,7 +43,7 @@ class Simulation:
     Args:
         seed: The same seed and the same calls give exactly the same events.
         nodes: The number of nodes at the start, 1 to `MAX_NODES`.
-        is_calm: True injects no random faults until `start_random_faults` is called.
+        is_stable: True injects no random faults until `start_random_faults` is called.
         favourite: The node that starts the first election, and so leads first; None leaves that to chance.
         settings: The timing and limits of each server; None for the defaults.
         network_profile: The properties of the network without faults; None for the defaults.
@@ -60,7 +60,7 @@ class Simulation:
         *,
         seed: int,
         nodes: int = 3,
-        is_calm: bool = False,
+        is_stable: bool = False,
         favourite: str | None = None,
         settings: RaftSettings | None = None,
         network_profile: NetworkProfile | None = None,
@@ -92,14 +92,14 @@ class Simulation:
 
         Clients(self._cluster, random.Random(f"{seed} clients"))
         self._seed = seed
-        if not is_calm:
+        if not is_stable:
             self.start_random_faults()
         self._cluster.events.clear()
 
     def start_random_faults(self) -> None:
         """Inject random faults from now on.
 
-        Call this at most once, and only if the simulation was created with `is_calm`. Each call adds another
+        Call this at most once, and only if the simulation was created with `is_stable`. Each call adds another
         schedule of faults.
         """
         Chaos(self._cluster, random.Random(f"{self._seed} life"))

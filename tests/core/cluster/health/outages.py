@@ -3,20 +3,20 @@
 from collections.abc import Collection, Mapping
 
 from helios_desktop.core.model.incident import Outage
-from tests.core.cluster.health.guide_cluster import FakeGuideCluster
-from tests.support.fold_driver import NS, START_S, THREE
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster
+from tests.support.reducer_driver import NS, START_S, THREE
 
 
-def running_for_a_day(nodes: tuple[str, ...] = THREE, writes: int = 50) -> FakeGuideCluster:
+def running_for_a_day(nodes: tuple[str, ...] = THREE, writes: int = 50) -> FakeSpecCluster:
     """Return a cluster whose uptimes are known, and which commits nothing from now on."""
-    cluster = FakeGuideCluster(nodes, writes=writes)
+    cluster = FakeSpecCluster(nodes, writes=writes)
     for node in nodes:
         cluster.report_uptime(node, 86_400)
     cluster.writes = 0
     return cluster
 
 
-def come_back(cluster: FakeGuideCluster, nodes: Collection[str], uptime_s: int = 1) -> None:
+def come_back(cluster: FakeSpecCluster, nodes: Collection[str], uptime_s: int = 1) -> None:
     cluster.reconnect(nodes)
     for node in nodes:
         cluster.report_uptime(node, uptime_s)

@@ -8,8 +8,8 @@ from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
-from tests.core.cluster.health.guide_cluster import FakeGuideCluster, address_of
-from tests.support.fold_driver import THREE, FoldDriver, types
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster, address_of
+from tests.support.reducer_driver import THREE, ReducerDriver, types
 
 EMPTY: dict[str, Any] = {"term": 0, "commit_index": 0, "last_applied": 0, "leader": "", "peers": []}
 WAITING = {
@@ -20,8 +20,8 @@ WAITING = {
 }
 
 
-def start_node3(status: dict[str, Any]) -> FakeGuideCluster:
-    cluster = FakeGuideCluster(THREE[:2])
+def start_node3(status: dict[str, Any]) -> FakeSpecCluster:
+    cluster = FakeSpecCluster(THREE[:2])
     cluster.nodes = THREE
     cluster.own = {"node1": {"peers": ["node2"]}, "node2": {"peers": ["node1"]}, "node3": status}
     cluster.reconnect(["node3"])
@@ -29,20 +29,20 @@ def start_node3(status: dict[str, Any]) -> FakeGuideCluster:
     return cluster
 
 
-def remove_node3(cluster: FakeGuideCluster) -> None:
+def remove_node3(cluster: FakeSpecCluster) -> None:
     cluster.own |= {"node1": {"peers": ["node2"]}, "node2": {"peers": ["node1"]}}
     cluster.run(10)
     cluster.fail(["node3"])
     cluster.run(10)
 
 
-def add_node3(cluster: FakeGuideCluster, *, is_pushed: bool = True) -> None:
+def add_node3(cluster: FakeSpecCluster, *, is_pushed: bool = True) -> None:
     cluster.own |= {"node1": {}, "node2": {}}
     if is_pushed:
         cluster.frame(address_of("node1"), "peer_change", {"event_type": "added", "peer_id": "node3"})
 
 
-def wipe_node3(cluster: FakeGuideCluster, status: dict[str, Any] = EMPTY) -> None:
+def wipe_node3(cluster: FakeSpecCluster, status: dict[str, Any] = EMPTY) -> None:
     cluster.fail(["node3"])
     cluster.own["node3"] = status
     cluster.reconnect(["node3"])
@@ -50,13 +50,13 @@ def wipe_node3(cluster: FakeGuideCluster, status: dict[str, Any] = EMPTY) -> Non
     cluster.run(15)
 
 
-def catch_up(cluster: FakeGuideCluster) -> None:
+def catch_up(cluster: FakeSpecCluster) -> None:
     cluster.own["node3"] = {}
     cluster.run(60)
     assert cluster.state.health.level is Health.HEALTHY
 
 
-def causes(cluster: FoldDriver) -> set[str]:
+def causes(cluster: ReducerDriver) -> set[str]:
     return {span.cause for event in cluster.events if isinstance(event.body, Incident) for span in event.body.spans}
 
 
@@ -74,7 +74,7 @@ def test_new_node(status: str, is_pushed: bool) -> None:
 
 @pytest.mark.parametrize("status", [*WAITING.values(), EMPTY | {"state": "Leader", "leader": "node3", "term": 1}])
 def test_rebuilt_node(status: dict[str, Any]) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.report_uptime("node3", 900)
     remove_node3(cluster)
     wipe_node3(cluster, status)
@@ -94,7 +94,7 @@ def test_loss_of_all_members_is_critical(status: str) -> None:
 
 
 def test_rebuilt_node_added_before_start() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     remove_node3(cluster)
     add_node3(cluster)
     cluster.run(10)
@@ -116,7 +116,7 @@ def test_node_that_never_catches_up() -> None:
 
 
 def test_empty_node_responds_first() -> None:
-    driver = FoldDriver("a", "b")
+    driver = ReducerDriver("a", "b")
     driver.frame("a", "status", EMPTY | {"node_id": "node4", "state": "Follower"})
     driver.wait(2)
     driver.frame("b", "status", {"node_id": "node1", "state": "Leader", "term": 3, "peers": THREE[1:]})
@@ -141,7 +141,7 @@ def test_data_loss_after_joining() -> None:
 
 
 def test_rebuild_ends_data_loss() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     wipe_node3(cluster)
     assert "data_lost" in causes(cluster)
     remove_node3(cluster)
@@ -151,7 +151,7 @@ def test_rebuild_ends_data_loss() -> None:
 
 
 def test_data_loss_in_outage_is_critical() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.writes = 0
     cluster.fail(["node2", "node3"])
     cluster.run(30)

@@ -6,11 +6,11 @@ from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_protocol.endpoints import RestCall
 from tests.core.cluster.reporting import report, viewed, watched
-from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer, three_live, types
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer, three_live, types
 
 
 def test_own_leadership_claim_has_priority() -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     driver.status("node2", term=5, leader="node3")
     assert driver.state.health.leader == "node3"
     driver.status("node1", "Leader", 5)
@@ -18,7 +18,7 @@ def test_own_leadership_claim_has_priority() -> None:
 
 
 def test_new_leader_can_be_a_node_without_a_status() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     driver.real_status("node1", "Leader", 3)
     driver.real_status("node2", term=3)
     driver.real_status("node3", term=3)
@@ -32,7 +32,7 @@ def test_new_leader_can_be_a_node_without_a_status() -> None:
 
 @pytest.mark.parametrize("named", ["node4", ""])
 def test_follower_in_an_earlier_term_does_not_depose_the_leader(named: str) -> None:
-    driver = FoldDriver("node2", "node3")
+    driver = ReducerDriver("node2", "node3")
     driver.status("node3", term=4, leader=named)
     driver.status("node2", term=5)
     assert driver.state.health.leader == "node1"
@@ -65,13 +65,13 @@ def test_election_is_no_leader_only_if_a_majority_knows_none() -> None:
     assert health.headline == "No leader, writes are stopped"
 
 
-def go_status(driver: FoldDriver, state: str, last_contact_s: int) -> None:
+def go_status(driver: ReducerDriver, state: str, last_contact_s: int) -> None:
     peers = [{"id": node, "latency": {"last_contact_unix": last_contact_s}} for node in ("node2", "node3")]
     driver.real_status("node1", state, peers=peers)
 
 
 def test_rest_response_does_not_make_a_deposed_leader_the_leader_again() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     go_status(driver, "Leader", START_S)
     driver.wait(3 * STATUS_PERIOD_S)
     go_status(driver, "Leader", START_S)
@@ -82,7 +82,7 @@ def test_rest_response_does_not_make_a_deposed_leader_the_leader_again() -> None
 
 
 def test_refused_connection_of_the_only_gateway_leaves_the_leader_unknown() -> None:
-    driver = FoldDriver("localhost:8081")
+    driver = ReducerDriver("localhost:8081")
     driver.status("localhost:8081", "Leader", node="node1")
     driver.phase("localhost:8081", Phase.BACKOFF, Cause.SERVER_CLOSED)
     events = driver.phase("localhost:8081", Phase.BACKOFF, Cause.REFUSED)
@@ -94,7 +94,7 @@ def test_refused_connection_of_the_only_gateway_leaves_the_leader_unknown() -> N
 def test_leader_of_half_of_the_members_cannot_write() -> None:
     four = (*THREE, "node4")
     since_s = START_S
-    driver = FoldDriver(*four)
+    driver = ReducerDriver(*four)
     for term in range(2, 8):
         driver.wait(STATUS_PERIOD_S)
         driver.status("node1", "Leader", members=four)
@@ -138,7 +138,7 @@ def test_leader_is_known_although_two_other_nodes_claim_one_id() -> None:
 
 
 def test_leader_in_the_status_of_a_candidate_is_ignored() -> None:
-    driver = FoldDriver("node2")
+    driver = ReducerDriver("node2")
     driver.status("node2")
     driver.status("node2", "Candidate", 2, leader="node1")
     assert driver.state.health.leader is None
@@ -153,7 +153,7 @@ def test_leaders_in_different_terms_are_no_split_brain() -> None:
 
 
 def test_leader_known_to_one_node_is_the_clusters_leader() -> None:
-    driver = FoldDriver("gw1:8443", "gw2:8443")
+    driver = ReducerDriver("gw1:8443", "gw2:8443")
     driver.real_status("gw2:8443", node="node2")
     alone = driver.state
     driver.real_status("gw1:8443", "Leader", node="node1")
@@ -166,7 +166,7 @@ def test_leader_known_to_one_node_is_the_clusters_leader() -> None:
 
 
 def test_leader_stays_deposed_if_too_many_members_are_in_a_later_term() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     members = ("node1", "node2", "node3", "node4")
     driver.live(*members)
     driver.beat(members=members)

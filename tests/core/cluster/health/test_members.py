@@ -9,7 +9,7 @@ from helios_protocol.messages import PeerChange
 from tests.core.cluster.reporting import viewed, watched
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import NS, START_S, THREE, FoldDriver, latency, peer, three_live, types
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer, three_live, types
 
 
 def test_pushed_peer_change_updates_the_members_immediately() -> None:
@@ -66,7 +66,7 @@ def test_removed_member_has_no_open_gaps() -> None:
 
 
 def test_removed_member_has_no_gap_even_if_its_gateway_has_another_name() -> None:
-    driver = FoldDriver("gw1:8443", "gw3:8443")
+    driver = ReducerDriver("gw1:8443", "gw3:8443")
     driver.status("gw1:8443", "Leader", node="node1")
     driver.status("gw3:8443", node="node3")
     driver.phase("gw3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -76,7 +76,7 @@ def test_removed_member_has_no_gap_even_if_its_gateway_has_another_name() -> Non
 
 
 def test_member_known_only_to_the_last_leader_is_not_removed() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     driver.real_status("node1", "Leader", 3)
     driver.real_status("node2", term=3)
     driver.frame("node1", "peer_change", {"event": "added", "peer_id": "node9", "address": ""})
@@ -91,21 +91,21 @@ def test_member_known_only_to_the_last_leader_is_not_removed() -> None:
 
 
 def test_first_status_of_a_leader_adds_no_members() -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     driver.real_status("node2")
     assert "peer_change" not in types(driver.real_status("node1", "Leader", members=(*THREE, "node4")))
     assert list(driver.state.nodes) == [*THREE, "node4"]
 
 
 def test_first_status_of_a_follower_does_not_change_the_leaders_member_list() -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     driver.real_status("node1", "Leader")
     driver.real_status("node2", members=(*THREE, "node4"))
     assert list(driver.state.nodes) == list(THREE)
 
 
 def test_first_status_without_a_leader_adds_members() -> None:
-    driver = FoldDriver("node2", "node3")
+    driver = ReducerDriver("node2", "node3")
     driver.real_status("node2", members=("node2", "node3"))
     assert "peer_change" not in types(driver.real_status("node3", members=("node3", "node4")))
     assert list(driver.state.nodes) == ["node2", "node3", "node4"]

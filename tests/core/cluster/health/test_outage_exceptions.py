@@ -11,16 +11,16 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.outages import update_outages
 from helios_desktop.core.cluster.health.writes import WriteVerdict
-from helios_desktop.core.cluster.state import BlindSpan, ClusterState, MemberChange
+from helios_desktop.core.cluster.state import ClusterState, MemberChange, NoDataSpan
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.times import TimeBounds
-from tests.core.cluster.health.guide_cluster import FakeGuideCluster
 from tests.core.cluster.health.outages import assert_is_proved, come_back, running_for_a_day
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import NS, START_S, THREE
+from tests.support.reducer_driver import NS, START_S, THREE
 
 STOPPED = WriteVerdict("no_quorum", Writes.STOPPED)
 
@@ -35,48 +35,48 @@ def updated(state: ClusterState, verdict: WriteVerdict, since_s: int, until_s: i
     return update_outages(Evidence(replace(state, outages=(outage,))), Leadership(), verdict, is_elected=False)[0]
 
 
-def watching_only(node: str, writes: int) -> FakeGuideCluster:
-    cluster = FakeGuideCluster(writes=writes)
+def watching_only(node: str, writes: int) -> FakeSpecCluster:
+    cluster = FakeSpecCluster(writes=writes)
     cluster.fail(set(THREE) - {node}, Cause.BAD_CREDENTIALS)
     cluster.run(20)
     return cluster
 
 
 def test_outage_keeps_what_was_wrong_when_the_reason_changes() -> None:
-    outage = updated(FakeGuideCluster(writes=0).state, STOPPED, 10, 20, is_refused=True, is_unapplied=True)
+    outage = updated(FakeSpecCluster(writes=0).state, STOPPED, 10, 20, is_refused=True, is_unapplied=True)
     assert outage.is_refused is True
     assert outage.is_unapplied is True
 
 
 def test_probable_outage_stays_probable_when_only_the_observed_members_show_it() -> None:
     assert updated(
-        FakeGuideCluster(writes=0).state, WriteVerdict("blocked_here"), 10, 20, certainty=Certainty.PROBABLE
+        FakeSpecCluster(writes=0).state, WriteVerdict("blocked_here"), 10, 20, certainty=Certainty.PROBABLE
     ).is_probable
 
 
 def test_proof_holds_for_the_time_before_only_if_nobody_can_have_written() -> None:
-    clusters = FakeGuideCluster(writes=0), FakeGuideCluster(), watching_only("node2", writes=0)
+    clusters = FakeSpecCluster(writes=0), FakeSpecCluster(), watching_only("node2", writes=0)
     outages = (updated(cluster.state, STOPPED, 5, 28, certainty=Certainty.LOCAL) for cluster in clusters)
     assert [outage.is_proved for outage in outages] == [True, False, False]
 
 
 @pytest.mark.parametrize(("is_refused", "ended_ns"), [(False, at(25)), (True, None)])
 def test_unseen_writes_end_an_outage_unless_they_can_be_deletions(is_refused: bool, ended_ns: int | None) -> None:
-    state = FakeGuideCluster(writes=0).state
-    state = replace(state, blind_spans=(BlindSpan(at(10), at(25)),), writes=replace(state.writes, since_ns=at(25)))
+    state = FakeSpecCluster(writes=0).state
+    state = replace(state, blind_spans=(NoDataSpan(at(10), at(25)),), writes=replace(state.writes, since_ns=at(25)))
     assert updated(state, WriteVerdict(), 5, 10, is_refused=is_refused).ended_ns == ended_ns
 
 
 @pytest.mark.parametrize(("follows_s", "has_ended"), [(20, False), (40, True)])
 def test_member_that_follows_for_long_shows_that_an_election_is_over(follows_s: int, has_ended: bool) -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.elect("node2", 2)
     cluster.run(follows_s)
     assert bool(updated(cluster.state, WriteVerdict(), 20, 28, is_leaderless=True).ended_ns) is has_ended
 
 
 def test_last_write_of_a_new_term_does_not_end_the_outage_that_followed_it() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.elect("node2", 2)
     cluster.write(1, 0, 0)
     assert updated(cluster.state, WriteVerdict(), 29, 40, is_leaderless=True).ended_ns is None
@@ -124,14 +124,14 @@ def test_restarts_prove_an_outage_although_the_monitor_is_blind_before_their_upt
 
 
 def test_added_members_were_not_down_before_their_processes_began() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     for node in THREE:
         cluster.report_uptime(node, 5)
     state = replace(cluster.state, changes=tuple(MemberChange("added", node, at(5), at(5)) for node in THREE[1:]))
     assert not update_outages(Evidence(state), Leadership(), WriteVerdict(), is_elected=False)
 
 
-def without_quorum(writes: int) -> FakeGuideCluster:
+def without_quorum(writes: int) -> FakeSpecCluster:
     cluster = running_for_a_day(writes=writes)
     cluster.fail(THREE[1:])
     cluster.run(20)
@@ -165,7 +165,7 @@ def test_checkpoint_of_an_earlier_version_shows_whether_the_cluster_was_busy(wri
 
 @pytest.mark.parametrize(("writes", "certainty"), [((1, 1), Certainty.SUSPECTED), ((1, 1, 1), Certainty.PROBABLE)])
 def test_silence_is_a_probable_outage_only_after_regular_writes(writes: tuple[int, ...], certainty: Certainty) -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.write(*writes)
     cluster.fail(THREE[1:])
     cluster.run(20)

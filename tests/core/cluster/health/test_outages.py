@@ -1,16 +1,16 @@
 """When an outage began and how long it lasted, and what uptimes prove afterwards.
 
-Times are seconds of the run. `FakeGuideCluster` has run for 30 s, with a status every 5 s.
+Times are seconds of the run. `FakeSpecCluster` has run for 30 s, with a status every 5 s.
 """
 
 import pytest
 
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause
-from tests.core.cluster.health.guide_cluster import FIVE, FakeGuideCluster
 from tests.core.cluster.health.outages import assert_is_proved, come_back, running_for_a_day, seconds
+from tests.core.cluster.health.spec_cluster import FIVE, FakeSpecCluster
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import NS, THREE
+from tests.support.reducer_driver import NS, THREE
 
 
 def test_probable_outage_of_an_idle_cluster_begins_when_the_quorum_falls_silent() -> None:
@@ -255,7 +255,7 @@ def test_late_uptimes_prove_an_outage_of_an_incident_that_has_a_later_one() -> N
 
 
 def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> None:
-    cluster = FakeGuideCluster(FIVE, writes=0)
+    cluster = FakeSpecCluster(FIVE, writes=0)
     cluster.elect("node2", 2)
     cluster.run(10)
     (outage,) = cluster.state.outages
@@ -266,7 +266,7 @@ def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> 
 
 
 def test_pushed_roles_do_not_show_that_writes_ended_with_the_last_status() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.run(4)
     for node in THREE:
         cluster.frame(f"{node}:8080", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})

@@ -6,21 +6,21 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.core.cluster.health.silence import due_for_retry
+from helios_desktop.core.cluster.health.unresponsive import due_for_retry
 from helios_desktop.core.model.health import Health, Reachability, Writes
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import (
     Cause,
     Diagnosis,
     Kind,
     Phase,
 )
-from helios_desktop.core.model.report import Role
 from helios_protocol.subscription import PING_FRAME
 from helios_protocol.timestamps import NS, format_timestamp
-from tests.core.cluster.health.guide_cluster import FIVE, FakeGuideCluster, address_of
+from tests.core.cluster.health.spec_cluster import FIVE, FakeSpecCluster, address_of
 from tests.replays.simulation.spellings import SPELLINGS
-from tests.support.fold_driver import THREE, FoldDriver
-from tests.support.guide_messages import GATEWAY, Guide
+from tests.support.reducer_driver import THREE, ReducerDriver
+from tests.support.spec_messages import GATEWAY, Guide
 
 
 @pytest.mark.slow
@@ -30,7 +30,7 @@ from tests.support.guide_messages import GATEWAY, Guide
     [(Cause.REFUSED, Diagnosis.NONE), (Cause.TIMEOUT, Diagnosis.NONE), (Cause.SERVER_ERROR, Diagnosis.BAD_GATEWAY)],
 )
 def test_gateway_that_fails_alone_is_a_warning_and_never_stopped(node: str, cause: Cause, diagnosis: Diagnosis) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail([node], cause, diagnosis)
     seen = cluster.run(40)
     assert not any("stopped" in health.text or health.level is Health.CRITICAL for health in seen)
@@ -41,7 +41,7 @@ def test_gateway_that_fails_alone_is_a_warning_and_never_stopped(node: str, caus
 
 
 def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(THREE[1:])
     seen = cluster.run(40)
     assert not any(health.level is Health.CRITICAL for health in seen)
@@ -56,7 +56,7 @@ def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -
     "cause", [Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED, Cause.NOT_ADMIN, Cause.TLS, Cause.UNKNOWN_HOST, Cause.SLEPT]
 )
 def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(THREE[:2], cause)
     assert {health.level for health in cluster.run(40)} == {Health.UNKNOWN}
     assert not any("arrive late" in reason.text for reason in cluster.state.health.reasons)
@@ -64,7 +64,7 @@ def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -
 
 
 def test_silent_member_is_not_back_because_the_monitor_naps_or_loses_its_network() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(["node2"], Cause.TIMEOUT)
     cluster.run(16)
     cluster.now_ns += 3 * NS
@@ -78,7 +78,7 @@ def test_silent_member_is_not_back_because_the_monitor_naps_or_loses_its_network
 
 
 def test_member_that_refuses_the_login_responds_again() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(["node2"])
     cluster.run(15)
     cluster.fail(["node2"], Cause.BAD_CREDENTIALS)
@@ -88,7 +88,7 @@ def test_member_that_refuses_the_login_responds_again() -> None:
 
 @pytest.mark.parametrize("is_asleep", [False, True])
 def test_monitor_that_is_cut_off_or_asleep_blames_no_member(*, is_asleep: bool) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.silent = {"node2", "node3"}
     cluster.run(1)  # only node1 gets through once more
     cluster.silent.add("node1")
@@ -105,7 +105,7 @@ def test_monitor_that_is_cut_off_or_asleep_blames_no_member(*, is_asleep: bool) 
 
 @pytest.mark.slow
 def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.writes = 0
     cluster.fail(["node1", "node3"])
     for health in cluster.run(30)[8:]:
@@ -125,14 +125,14 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
 def test_headline_counts_a_member_without_a_leader_if_the_quorum_depends_on_it(
     silent: tuple[str, ...], headline: str
 ) -> None:
-    cluster = FakeGuideCluster(FIVE, writes=0)
+    cluster = FakeSpecCluster(FIVE, writes=0)
     cluster.fail(silent)
     cluster.own["node2"] = {"leader": ""}
     assert cluster.run(30)[-1].headline == headline
 
 
 def test_election_shows_for_a_moment_that_a_silent_majority_still_votes() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node1", "node3"])
     cluster.run(20)
     cluster.elect("node2", 2)
@@ -141,7 +141,7 @@ def test_election_shows_for_a_moment_that_a_silent_majority_still_votes() -> Non
 
 
 def test_usual_pause_is_no_good_news_while_a_majority_is_silent() -> None:
-    cluster = FakeGuideCluster(FIVE)
+    cluster = FakeSpecCluster(FIVE)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
     cluster.write(1, 0, 0, 0, 1)
     cluster.fail(FIVE[2:])
@@ -149,14 +149,14 @@ def test_usual_pause_is_no_good_news_while_a_majority_is_silent() -> None:
 
 
 def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.fail(THREE[1:])
     assert cluster.run(30)[7].level is Health.CRITICAL
     assert cluster.alerts() == [(39, "warning"), (45, "critical")]
 
 
 def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
-    cluster = FakeGuideCluster(writes=2)
+    cluster = FakeSpecCluster(writes=2)
     cluster.fail(["node3"])
     cluster.run(60)
     cluster.writes = 0
@@ -165,7 +165,7 @@ def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
 
 
 def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.writes = 0
     cluster.run(100)
     failed_ns = cluster.now_ns
@@ -181,7 +181,7 @@ def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
 def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
     writes: int, cause: Cause, uptimes_s: tuple[int, int]
 ) -> None:
-    cluster = FakeGuideCluster(writes=writes)
+    cluster = FakeSpecCluster(writes=writes)
     for node in THREE:
         cluster.report_uptime(node, 86_400)
     cluster.fail(THREE[1:], cause)
@@ -194,7 +194,7 @@ def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
 
 
 def test_majority_with_an_unknown_role_is_healthy_only_while_it_commits() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own |= {node: {"state": "Shutdown"} for node in THREE[1:]}
     assert cluster.run(20)[-1].level is Health.HEALTHY
     cluster.writes = 0
@@ -203,7 +203,7 @@ def test_majority_with_an_unknown_role_is_healthy_only_while_it_commits() -> Non
 
 @pytest.mark.parametrize(("dead", "level"), [(THREE[2:], Health.DEGRADED), (THREE[1:], Health.CRITICAL)])
 def test_dead_and_live_members_with_an_unknown_role_count_alike(dead: tuple[str, ...], level: Health) -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.own |= {node: {"state": "Replica"} for node in THREE[1:]}
     cluster.run(10)
     cluster.fail(dead)
@@ -211,7 +211,7 @@ def test_dead_and_live_members_with_an_unknown_role_count_alike(dead: tuple[str,
 
 
 def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> None:
-    driver = FoldDriver("node1:8080")
+    driver = ReducerDriver("node1:8080")
     for name in ("node2:8080", "node3:8080"):
         driver.phase(name, Phase.BACKOFF, Cause.REFUSED, 1)
     for _status in range(4):
@@ -222,7 +222,7 @@ def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> N
 
 
 def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -> None:
-    driver = FoldDriver("node1:8080")
+    driver = ReducerDriver("node1:8080")
     for name in ("node2:8080", "node3:8080"):
         failed_ns = driver.now_ns
         driver.phase(name, Phase.BACKOFF, Cause.REFUSED, 1)
@@ -234,7 +234,7 @@ def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -
 
 
 def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.silent.add("node2")
     assert not cluster.run(3)[-1].members["node2"].is_lost
     cluster.report("node3")
@@ -244,7 +244,7 @@ def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> Non
 
 
 def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> None:
-    driver = FoldDriver("node1:8080")
+    driver = ReducerDriver("node1:8080")
     driver.phase("other:8080", Phase.BACKOFF, Cause.REFUSED, 1)
     for _status in range(4):
         driver.status("node1:8080", "Leader", node="node1")
@@ -253,7 +253,7 @@ def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> 
 
 
 def test_gateway_that_does_not_answer_is_retried_once_per_status_period_while_others_report() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(["node2"])
     cluster.fail(["node3"], Cause.BAD_CREDENTIALS)  # more attempts could lock the account
     cluster.run(3)
@@ -266,7 +266,7 @@ def test_gateway_that_does_not_answer_is_retried_once_per_status_period_while_ot
 
 
 def test_silence_is_left_to_the_peers_once_a_server_has_reported_on_them() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     driver.beat_with_contacts()
     for _status in range(4):
         driver.wait(5)
@@ -275,7 +275,7 @@ def test_silence_is_left_to_the_peers_once_a_server_has_reported_on_them() -> No
 
 
 def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_commit() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.writes = 0
     assert {(health.level, health.writes) for health in cluster.run(20)} == {(Health.HEALTHY, Writes.IDLE)}
 
@@ -291,13 +291,13 @@ def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_
     ],
 )
 def test_writes_work_during_a_pause_only_if_it_is_usual(counts: tuple[int, ...], quiet_s: int, writes: Writes) -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.write(*counts)
     assert cluster.run(quiet_s - 5)[-1].writes is writes
 
 
 def test_outage_is_no_usual_pause_of_the_clients() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(THREE[1:])
     cluster.write(0, 0, 0, 0)
     cluster.writes = 50
@@ -307,7 +307,7 @@ def test_outage_is_no_usual_pause_of_the_clients() -> None:
 
 
 def test_status_of_a_member_that_is_behind_shows_no_pause_of_the_cluster() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.run(20)
     cluster.report("node2")  # just before the others
@@ -316,18 +316,18 @@ def test_status_of_a_member_that_is_behind_shows_no_pause_of_the_cluster() -> No
 
 
 def test_idle_time_counts_from_the_last_write_or_else_from_the_start() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     assert cluster.state.health.writes_text == "No writes for 30\N{NO-BREAK SPACE}s."
     assert cluster.write(1, 0, 0, 0)[-1].writes_text == "No writes for 20\N{NO-BREAK SPACE}s."
 
 
 def test_idle_time_is_not_claimed_without_a_commit_index() -> None:
-    cluster = FakeGuideCluster(spell=lambda data: data.update(commit_index=None, last_applied=None))
+    cluster = FakeSpecCluster(spell=lambda data: data.update(commit_index=None, last_applied=None))
     assert "No writes for" not in cluster.state.health.writes_text
 
 
 def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None:
-    driver = FoldDriver("node2")
+    driver = ReducerDriver("node2")
     for commit in (100, 150, 200, 250, 300, 300):
         assert driver.state.health.leader == ("node1" if commit > 100 else None)
         driver.status("node2", commit=commit)
@@ -347,7 +347,7 @@ def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None
     ],
 )
 def test_follower_that_does_not_follow_takes_no_part_until_it_does(own: dict[str, Any], headline: str) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node2"] = own
     assert {health.headline for health in cluster.run(90)[12:]} == {headline}
     cluster.own["node2"] = {}
@@ -358,7 +358,7 @@ def test_follower_that_does_not_follow_takes_no_part_until_it_does(own: dict[str
     ("own", "why"), [({"leader": ""}, "node2 has no leader"), ({"leader": "node3"}, "node2 is still cut off")]
 )
 def test_partition_lasts_until_the_member_names_the_leader(own: dict[str, Any], why: str) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.run(20)
     cluster.own["node2"] = own
@@ -368,7 +368,7 @@ def test_partition_lasts_until_the_member_names_the_leader(own: dict[str, Any], 
 
 @pytest.mark.parametrize("own", [{"leader": ""}, {"commit_index": 400}])
 def test_one_status_without_the_leader_or_its_last_commits_is_no_partition(own: dict[str, Any]) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node2"] = own
     seen = cluster.run(5)
     cluster.own["node2"] = {}
@@ -376,13 +376,13 @@ def test_one_status_without_the_leader_or_its_last_commits_is_no_partition(own: 
 
 
 def test_leader_whose_login_has_expired_is_believed_in_an_idle_cluster() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
     assert {health.leader for health in cluster.run(20)} == {"node1"}
 
 
 def test_silent_leader_is_believed_only_while_commits_continue() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(["node1"])
     health = cluster.run(20)[-1]
     assert health.leader == "node1"
@@ -395,14 +395,14 @@ def test_silent_leader_is_believed_only_while_commits_continue() -> None:
 
 @pytest.mark.parametrize(("before", "pause"), [((1, 0, 0, 1), (0, 0)), ((2, 2, 2, 2), (0,))])
 def test_silent_leader_is_believed_between_rare_writes(before: tuple[int, ...], pause: tuple[int, ...]) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.fail(["node1"])
     cluster.write(*before)
     assert {health.leader for health in cluster.write(*pause, 1)} == {"node1"}
 
 
 def test_leader_that_has_stepped_down_is_not_named_again_when_its_login_expires() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.own["node1"] = {"state": "Follower", "leader": ""}
     cluster.run(1)
     cluster.phase(address_of("node1"), Phase.BACKOFF, Cause.LOGIN_EXPIRED, 1)
@@ -410,7 +410,7 @@ def test_leader_that_has_stepped_down_is_not_named_again_when_its_login_expires(
 
 
 def test_follower_that_reports_no_term_can_name_the_leader() -> None:
-    driver = FoldDriver("node2")
+    driver = ReducerDriver("node2")
     driver.frame("node2", "status", {"node_id": "node2", "state": "Follower", "leader": "node1", "peers": THREE})
     driver.wait(1)
     assert driver.state.health.leader == "node1"
@@ -418,7 +418,7 @@ def test_follower_that_reports_no_term_can_name_the_leader() -> None:
 
 
 def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node2"])
     cluster.run(20)
     cluster.elect("node2", 2)
@@ -428,7 +428,7 @@ def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due()
 
 
 def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.own["node2"] = {"leader": ""}
     cluster.run(4)
     cluster.report("node2")
@@ -436,14 +436,14 @@ def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early
 
 
 def test_follower_that_learns_each_commit_with_the_next_entry_takes_part() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.commit += 1
     assert {health.level for health in cluster.run(30)} == {Health.HEALTHY}
 
 
 def test_latency_is_that_of_the_leader_and_not_of_a_deposed_one() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own = {node: {"term": 2, "leader": "node3"} for node in THREE[1:]} | {"node1": {"commit_index": 400}}
     cluster.own["node3"]["state"] = "Leader"
     assert cluster.run(15)[-1].headline == "node1 is partitioned"
@@ -470,7 +470,7 @@ def _followers_name_nobody(name: str | None) -> Callable[[dict[str, Any]], None]
     "spell", [*SPELLINGS.values(), _numeric_ids, _followers_name_nobody(None), _followers_name_nobody("")]
 )
 def test_calm_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any]], None], writes: int) -> None:
-    cluster = FakeGuideCluster(spell=spell, writes=writes)
+    cluster = FakeSpecCluster(spell=spell, writes=writes)
     assert {(health.level, health.tolerance) for health in cluster.run(20)} == {(Health.HEALTHY, 1)}
     assert not cluster.state.not_understood_text
     assert not cluster.alerts()
@@ -479,7 +479,7 @@ def test_calm_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any
 @pytest.mark.slow
 @pytest.mark.parametrize("spelling", SPELLINGS)
 def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
-    cluster = FakeGuideCluster(spell=SPELLINGS[spelling])
+    cluster = FakeSpecCluster(spell=SPELLINGS[spelling])
     cluster.writes = 0
     cluster.fail(["node1"])
     cluster.own = {"node2": {"state": "Candidate", "term": 2, "leader": ""}, "node3": {"term": 2, "leader": ""}}
@@ -487,7 +487,7 @@ def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
 
 
 def test_unknown_role_is_shown_as_written_and_supports_no_promise() -> None:
-    cluster = FakeGuideCluster(FIVE)
+    cluster = FakeSpecCluster(FIVE)
     cluster.own |= {node: {"state": "Nonvoter"} for node in FIVE[3:]}
     health = cluster.run(15)[-1]
     member = health.members["node4"]
@@ -501,7 +501,7 @@ def test_unknown_role_is_shown_as_written_and_supports_no_promise() -> None:
 
 
 def test_two_processes_with_one_id_are_found_by_their_uptimes() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(5)
     for node, uptime in (("node2", "3h"), ("node3", "2h")):
@@ -510,7 +510,7 @@ def test_two_processes_with_one_id_are_found_by_their_uptimes() -> None:
 
 
 def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_first() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(6)
     cluster.own["node2"] = {"state": "Candidate", "term": 2, "leader": ""}
@@ -520,7 +520,7 @@ def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_fir
 
 @pytest.mark.parametrize("third", ["node3", "node2"])
 def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node3"] = {"node_id": third}
     cluster.own["node2"] = {"peers": [*THREE, "node2"]}
     assert cluster.run(7)[-1].headline == "Two processes claim the id node2"
@@ -528,7 +528,7 @@ def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> 
 
 @pytest.mark.parametrize("uptimes_s", [(7_200, 7_195), (7_200, 1)], ids=["rounded", "just restarted"])
 def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ(uptimes_s: tuple[int, int]) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(5)
     for node, uptime_s in zip(THREE[1:], uptimes_s, strict=True):
@@ -537,7 +537,7 @@ def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ
 
 
 def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     name = address_of("node2")
     pings_ns = []
     cluster.silent.add("node2")
@@ -560,7 +560,7 @@ def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() ->
 
 
 def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     name = address_of("node2")
     for is_answered in (True, False, False, True, True):
         cluster.text(name, PING_FRAME, Kind.SENT)

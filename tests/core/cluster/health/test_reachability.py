@@ -6,7 +6,7 @@ from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Diagnosis, Phase
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import NS, START_S, STOPPED, THREE, FoldDriver, latency, peer, types
+from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDriver, latency, peer, types
 
 
 def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> None:
@@ -30,7 +30,7 @@ def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> Non
 def test_of_two_nodes_without_contact_the_one_that_a_stopped_node_no_longer_refuses_is_partitioned(
     failing: set[str], first_step: int, partitioned: set[str]
 ) -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     silent = {"last_contact_unix": START_S}
     found = set[str]()
     for step in range(2, 18):
@@ -53,7 +53,7 @@ def test_node_without_any_report_is_unreachable() -> None:
 def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
     five = (*THREE, "node4", "node5")
     since_s = START_S
-    driver = FoldDriver(*five)
+    driver = ReducerDriver(*five)
     for _number in range(4):
         driver.wait(STATUS_PERIOD_S)
         now_s = driver.now_ns // NS
@@ -109,7 +109,7 @@ def test_candidate_that_never_wins_may_be_partitioned() -> None:
 
 
 def test_gateway_without_any_message_does_not_affect_its_node() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
     driver.live("node1")
     driver.status("node1", "Leader")
@@ -118,14 +118,14 @@ def test_gateway_without_any_message_does_not_affect_its_node() -> None:
 
 
 def test_node_stopped_before_its_first_status_has_the_name_of_its_connection() -> None:
-    driver = FoldDriver("node1", "node3")
+    driver = ReducerDriver("node1", "node3")
     driver.status("node1", "Leader")
     driver.frame("node3", "error", STOPPED)
     assert driver.state.health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
 def test_only_the_leader_reports_unreachable_peers() -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     driver.beat(but=("node3",))
     driver.wait(1)
     for reporter in ("node2", "node1"):
@@ -221,7 +221,7 @@ def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(
 
 
 def test_leader_that_reported_its_stop_stays_lost_when_its_gateway_closes() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     driver.beat()
     driver.wait(1)
     driver.frame("node1", "error", STOPPED)
@@ -233,7 +233,7 @@ def test_leader_that_reported_its_stop_stays_lost_when_its_gateway_closes() -> N
 
 
 def test_commits_from_before_terms_began_again_do_not_make_the_new_leader_partitioned() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     for commit in range(100, 104):
         driver.wait(5)
         for node in THREE:
@@ -248,7 +248,7 @@ def test_commits_from_before_terms_began_again_do_not_make_the_new_leader_partit
 
 
 def test_follower_whose_gateway_falls_silent_at_an_election_is_no_replaced_leader() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     driver.beat_with_contacts()
     for _status in range(3):
         driver.wait(5)

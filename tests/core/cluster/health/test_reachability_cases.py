@@ -13,14 +13,14 @@ from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.reachability_cases import CASES
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.model.health import MemberHealth, Reachability
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
-from helios_desktop.core.model.report import Role
-from tests.core.cluster.health.guide_cluster import FakeGuideCluster
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster
 from tests.core.cluster.reporting import report, watched
 from tests.replays.lab import replay
 from tests.replays.sequences import recording
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import NS, STOPPED, THREE, latency, peer, three_live
+from tests.support.reducer_driver import NS, STOPPED, THREE, latency, peer, three_live
 
 NEEDED_BY: Final = {
     "silent": "plain-follower-killed-for-good",
@@ -84,7 +84,7 @@ def said(member: MemberHealth) -> tuple[str, str]:
 
 @pytest.mark.parametrize(("nodes", "reachability"), [(THREE, "partitioned"), (THREE[:2], "unknown")])
 def test_leader_without_responses_is_only_blamed_if_several_follow(nodes: tuple[str, ...], reachability: str) -> None:
-    leader = judged(FakeGuideCluster(nodes).state, "node1", Leadership(True, "node1", 1, gets_no_responses=True))
+    leader = judged(FakeSpecCluster(nodes).state, "node1", Leadership(True, "node1", 1, gets_no_responses=True))
     assert said(leader) == (reachability, "node1 is leader, but gets no responses.")
 
 
@@ -122,20 +122,20 @@ def test_member_that_fell_silent_soon_after_its_leader_lost_it_is_not_called_par
 
 
 def test_member_without_a_commit_index_misses_no_commits() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.own["node2"] = {"commit_index": None, "last_applied": None}
     assert not cluster.run(20)[-1].members["node2"].is_lost
 
 
 def test_unknown_role_of_a_majority_casts_no_doubt_on_a_follower() -> None:
-    cluster = FakeGuideCluster((*THREE, "node4"), writes=0)
+    cluster = FakeSpecCluster((*THREE, "node4"), writes=0)
     cluster.own["node3"] = cluster.own["node4"] = {"state": "Resting"}
     members = cluster.run(20)[-1].members
     assert [members[node].reachability for node in THREE[1:]] == [Reachability.REACHABLE, Reachability.UNKNOWN]
 
 
 def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> None:
-    gateways = FakeGuideCluster()
+    gateways = FakeSpecCluster()
     members = FakeEtcdCluster(calm_s=0)
     gateways.fail(THREE)
     members.change("c", is_learner=True)

@@ -5,15 +5,15 @@ import pytest
 from helios_desktop.core.cluster.incidents.rows import incident_rows
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.timeline.faults import rows_of_incident
-from tests.core.cluster.health.guide_cluster import FakeGuideCluster
-from tests.support.fold_driver import THREE
+from helios_desktop.core.timeline.fault_rows import rows_of_incident
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster
+from tests.support.reducer_driver import THREE
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 50])
 def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> None:
-    cluster = FakeGuideCluster(writes=writes)
+    cluster = FakeSpecCluster(writes=writes)
     cluster.failing = {"node2"}
     seen = cluster.run(40)
     assert {(health.level, health.headline) for health in seen[5:]} == {(Health.DEGRADED, "node2 is not responding")}
@@ -22,7 +22,7 @@ def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> 
 
 
 def test_node_that_was_dead_from_the_start_is_not_responding() -> None:
-    cluster = FakeGuideCluster(failing=["node2"])
+    cluster = FakeSpecCluster(failing=["node2"])
     (incident,) = cluster.state.open_incidents
     assert incident.cause == "silent"
     assert incident.nodes == ("node2",)
@@ -31,7 +31,7 @@ def test_node_that_was_dead_from_the_start_is_not_responding() -> None:
 
 
 def test_single_failed_statuses_raise_no_incident_whatever_else_arrives() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     for second in range(60):
         cluster.failing = {"node2"} if second % 10 == 0 else set()
         cluster.frame("node2:8080", "pong", None)
@@ -39,14 +39,14 @@ def test_single_failed_statuses_raise_no_incident_whatever_else_arrives() -> Non
 
 
 def test_errors_between_statuses_raise_no_incident() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     for _second in range(30):
         cluster.frame("node2:8080", "error", {"error": "disk is almost full"})
         assert cluster.run(1)[0].level is Health.HEALTHY
 
 
 def test_gateway_that_reports_its_error_only_once_is_no_sign_of_its_node_either() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.failing = {"node2"}
     cluster.run(1)
     cluster.silent = {"node2"}
@@ -58,7 +58,7 @@ def test_gateway_that_reports_its_error_only_once_is_no_sign_of_its_node_either(
 
 @pytest.mark.slow
 def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_leader() -> None:
-    cluster = FakeGuideCluster(writes=0)
+    cluster = FakeSpecCluster(writes=0)
     cluster.failing = set(THREE[:2])
     cluster.own["node3"] = {"state": "Candidate", "leader": ""}
     cluster.run(30)
@@ -68,7 +68,7 @@ def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_
 @pytest.mark.slow
 @pytest.mark.parametrize("sends_errors", [True, False])
 def test_verdict_holds_still_while_a_busy_cluster_commits_behind_gateways_without_a_status(sends_errors: bool) -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     seen = []
     (cluster.failing if sends_errors else cluster.silent).update(THREE[:2])
     for _second in range(40):
@@ -81,7 +81,7 @@ def test_verdict_holds_still_while_a_busy_cluster_commits_behind_gateways_withou
 
 
 def test_time_without_statuses_is_not_called_time_without_writes() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.failing = set(THREE)
     cluster.writes = 0
     cluster.run(45)
@@ -93,7 +93,7 @@ def test_time_without_statuses_is_not_called_time_without_writes() -> None:
 
 @pytest.mark.slow
 def test_restart_that_reaches_back_into_a_closed_incident_states_no_upper_bound() -> None:
-    cluster = FakeGuideCluster()
+    cluster = FakeSpecCluster()
     cluster.report_uptime("node1", 86_400)
     cluster.fail(["node1"], Cause.BAD_CREDENTIALS)
     cluster.run(5)

@@ -8,10 +8,10 @@ from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause
 from tests.core.cluster.reporting import report, watched
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, latency, peer
 
 
-def lead(driver: FoldDriver, commit: int, last_log: int) -> Writes:
+def lead(driver: ReducerDriver, commit: int, last_log: int) -> Writes:
     """Return the verdict one period after a status of the leader, which hears both followers."""
     indices = {"last_log": last_log, "last_log_term": 1, "commit_index": commit, "applied_index": commit}
     peers = [{"id": node, "latency": {"last_contact_unix": driver.now_ns // NS}} for node in THREE[1:]]
@@ -21,7 +21,7 @@ def lead(driver: FoldDriver, commit: int, last_log: int) -> Writes:
 
 
 def test_leader_without_writes_is_idle_and_healthy() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     verdicts = [lead(driver, 100, 100) for _status in range(12)]
     assert Writes.WORKING not in verdicts
     assert verdicts[-1] == Writes.IDLE
@@ -30,13 +30,13 @@ def test_leader_without_writes_is_idle_and_healthy() -> None:
 
 
 def test_rare_writes_do_not_flicker() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     verdicts = [lead(driver, 100 + number // 2, 100 + number // 2) for number in range(16)]
     assert set(verdicts[8:]) == {Writes.WORKING}  # after three pauses, their length is known
 
 
 def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     lead(driver, 90, 90)
     lead(driver, 100, 100)
     verdicts = [lead(driver, 100, 101) for _status in range(4)]
@@ -50,7 +50,7 @@ def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
 
 
 def test_waiting_entries_of_a_follower_prove_nothing() -> None:
-    driver = FoldDriver("node2")
+    driver = ReducerDriver("node2")
     indices = {"last_log": 867, "last_log_term": 1, "commit_index": 41, "applied_index": 41}
     for _status in range(6):
         driver.real_status("node2", indices=indices)
@@ -130,7 +130,7 @@ def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_o
 
 
 def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> None:
-    driver = FoldDriver("node2")
+    driver = ReducerDriver("node2")
     for role, term, commit in (("Candidate", 2, 100), ("Follower", 3, 100), ("Follower", 3, 101)):
         driver.real_status("node2", role, term, commit)
         driver.wait(5)
@@ -140,7 +140,7 @@ def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> N
 
 
 def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
-    driver = FoldDriver("node2", "node3")
+    driver = ReducerDriver("node2", "node3")
     for second in range(0, 100, 5):
         for node in ("node2", "node3"):
             driver.real_status(node, term=1 + (second >= 70), commit=100 + min(second, 60) + max(0, second - 85))
@@ -149,7 +149,7 @@ def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
 
 
 def test_leader_that_commits_without_a_majority_is_named_and_its_writes_count() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     lost_s = driver.now_ns // NS + 10
     for second in range(40):
         contact = {"last_contact_unix": min(driver.now_ns // NS, lost_s)}
@@ -175,7 +175,7 @@ def test_stall_is_not_over_as_soon_as_its_clients_give_up() -> None:
 
 
 def test_cluster_without_writes_is_idle_again_under_a_leader_that_is_not_watched() -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     for role, term in [("Leader", 1)] * 2 + [("Follower", 2)] * 4:
         driver.real_status("node1", role, term)
         driver.real_status("node2", term=term)
@@ -185,7 +185,7 @@ def test_cluster_without_writes_is_idle_again_under_a_leader_that_is_not_watched
 
 
 def test_leader_that_commits_nothing_is_not_said_to_lack_a_leader() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     for log_end in range(100, 108):
         indices = {"last_log": log_end, "commit_index": 100, "applied_index": 100}
         driver.real_status("node1", "Leader", indices=indices, peers=[{"id": node} for node in THREE[1:]])

@@ -4,10 +4,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.event_log import MAX_RELATED, EventLog, Relation, related_events, relation
 from helios_desktop.core.model.event import Event
-from tests.support.fold_driver import STOPPED, FoldDriver, three_live
+from tests.support.reducer_driver import STOPPED, ReducerDriver, three_live
 
 
-def election() -> FoldDriver:
+def election() -> ReducerDriver:
     """Play a cluster: node1 is down, node3 is elected, node1 comes back."""
     driver = three_live()
     driver.wait(20)
@@ -23,7 +23,7 @@ def election() -> FoldDriver:
     return driver
 
 
-def only(driver: FoldDriver, event_type: str) -> Event:
+def only(driver: ReducerDriver, event_type: str) -> Event:
     return [event for event in driver.events if event.type == event_type][-1]
 
 

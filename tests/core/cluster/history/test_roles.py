@@ -6,19 +6,19 @@ import pytest
 
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, MAX_ROLE_SPANS, Spans, update_role_spans
 from helios_desktop.core.cluster.history.roles import leadership_intervals, role_intervals, unknown_ns
-from helios_desktop.core.cluster.state import MAX_SPANS, BlindSpan, ClusterState, LeadershipSpan, NodeState
+from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState, LeadershipSpan, NoDataSpan, NodeState
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.times import TimeBounds
-from tests.support.fold_driver import NS, START_S, STOPPED, THREE, FoldDriver, three_live
+from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDriver, three_live
 
 START_NS = START_S * NS
 Roles = list[tuple[str, int | None, int, int]]
 
 
-def roles_of(driver: FoldDriver, node: str) -> Roles:
+def roles_of(driver: ReducerDriver, node: str) -> Roles:
     """Return role, term, first and last second of each span."""
     return [
         (interval.role.value, interval.term, (interval.since_ns - START_NS) // NS, (interval.until_ns - START_NS) // NS)
@@ -77,7 +77,7 @@ def test_removed_member_keeps_its_role_history() -> None:
 
 
 def test_cluster_reset_ends_the_role_history() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1", "Leader", 7)
     driver.wait(5)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -135,7 +135,7 @@ def test_role_history_of_the_nodes_removed_first_is_dropped() -> None:
     assert list(spans) == ["old", *(f"node{number}" for number in range(4, MAX_REMOVED + 3))]
 
 
-def leaders_of(driver: FoldDriver) -> list[tuple[str | None, bool, int, int]]:
+def leaders_of(driver: ReducerDriver) -> list[tuple[str | None, bool, int, int]]:
     """Return leader, whether it is known, first and last second of each period."""
     return [
         (lead.leader, lead.is_known, (lead.since_ns - START_NS) // NS, (lead.until_ns - START_NS) // NS)
@@ -143,7 +143,7 @@ def leaders_of(driver: FoldDriver) -> list[tuple[str | None, bool, int, int]]:
     ]
 
 
-def election() -> FoldDriver:
+def election() -> ReducerDriver:
     """Play a cluster with node1 as leader for 10 s, none for 5 s, and node2 for 5 s."""
     driver = three_live()
     driver.wait(5)
@@ -181,7 +181,7 @@ def test_leader_is_unknown_during_a_blind_span() -> None:
 
 @pytest.mark.slow
 def test_blind_spans_split_leaderships() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     for term, leader in ((1, "node1"), (2, "node2")):
         for _beat in range(2):
             driver.live(*THREE)
@@ -203,7 +203,7 @@ def test_nothing_is_known_before_the_first_status() -> None:
 
 
 def test_election_of_an_unknown_leader_is_no_leaderless_span() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader")
     driver.wait(5)
     driver.real_status("node1", "Candidate", 2)
@@ -223,7 +223,7 @@ def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
             Outage(TimeBounds(20, 21), 25, 26),
             Outage(TimeBounds(30, 31), 35, is_leaderless=True, certainty=Certainty.LOCAL),
         ),
-        blind_spans=(BlindSpan(37),),
+        blind_spans=(NoDataSpan(37),),
     )
     assert [(item.leader, item.is_known, item.until_ns, item.outage) for item in leadership_intervals(state)] == [
         ("node1", True, 11, None),
@@ -246,5 +246,5 @@ def test_leader_that_committed_nothing_keeps_its_lane_until_the_election() -> No
 
 def test_intervals_begin_with_the_oldest_leader_that_is_kept() -> None:
     spans = tuple(LeadershipSpan("node1", at_ns, at_ns, at_ns + 1) for at_ns in range(10, 10 + MAX_SPANS))
-    state = ClusterState(now_ns=10 + MAX_SPANS, leaderships=spans, blind_spans=(BlindSpan(2, 4),))
+    state = ClusterState(now_ns=10 + MAX_SPANS, leaderships=spans, blind_spans=(NoDataSpan(2, 4),))
     assert leadership_intervals(state)[0].since_ns == 10

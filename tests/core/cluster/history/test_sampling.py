@@ -14,8 +14,8 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.saving import save
 from tests.support.fakes import NS, FakeCluster
-from tests.support.guide_server import EXAMPLES
 from tests.support.recordings import NODES, begin, go_on, written
+from tests.support.spec_server import EXAMPLES
 
 
 def with_metrics(count: int) -> FakeCluster:

@@ -20,7 +20,7 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.cluster.ingest.numbered import numbered_status
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.fold_driver import START_S, STOPPED, FoldDriver, latency, peer, three_live
+from tests.support.reducer_driver import START_S, STOPPED, ReducerDriver, latency, peer, three_live
 
 RATE = SeriesKey("commit_rate", "", "value")
 
@@ -32,7 +32,7 @@ def filled(count: int) -> Series:
     return series
 
 
-def rates(driver: FoldDriver) -> list[SeriesKey]:
+def rates(driver: ReducerDriver) -> list[SeriesKey]:
     return [key for key in driver.series.keys() if key.kind == "commit_rate"]  # noqa: SIM118 - no mapping
 
 
@@ -161,7 +161,7 @@ def mixed(p50: float) -> dict[str, Any]:
 
 
 def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vote() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader")
     for votes in (2, 3, 3):
         driver.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
@@ -172,7 +172,7 @@ def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vo
 
 
 def test_mix_of_all_rpcs_has_its_own_series() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", **mixed(3.0))
     for p50 in (1.5, 1.6):
         driver.wait(1)
@@ -256,14 +256,14 @@ def test_new_leader_begins_a_new_segment() -> None:
 
 
 def test_values_of_a_follower_stand_in_without_a_leader() -> None:
-    driver = FoldDriver("node2")
+    driver = ReducerDriver("node2")
     for commit in (100, 150):
         driver.status("node2", commit=commit)
         driver.wait(5)
     assert rates(driver) == [RATE]
 
 
-def values(driver: FoldDriver, key: SeriesKey) -> list[float]:
+def values(driver: ReducerDriver, key: SeriesKey) -> list[float]:
     series = driver.series.get(key)
     return [] if series is None else series.values.tolist()
 
@@ -317,7 +317,7 @@ def test_merged_series_have_a_break_at_a_blind_span() -> None:
 
 
 def test_metrics_have_one_sample_per_message() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     for count in (100, 150):
         driver.wait(1)
         driver.status("node1")
@@ -335,7 +335,7 @@ def test_metrics_have_one_sample_per_message() -> None:
 
 
 def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     passed_s = 0
     driver.live("node1")
     for wait_s in (4, 6, 4, 6, 4, 6):
@@ -349,7 +349,7 @@ def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick
 
 
 def test_number_of_metric_series_is_limited() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1")
     driver.wait(4)
     reported = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_NAMES + 9)}
@@ -359,7 +359,7 @@ def test_number_of_metric_series_is_limited() -> None:
 
 
 def test_counter_has_no_peak_when_its_node_is_back() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     for wait_s, count in ((1, 0), (5, 100), (60, 1_300), (5, 1_400)):
         driver.wait(wait_s - 1)
         driver.status("node1")
@@ -379,26 +379,26 @@ def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:
     assert values(driver, RATE) == [20, 20, 0]
 
 
-def beat(driver: FoldDriver, number: int) -> None:
+def beat(driver: ReducerDriver, number: int) -> None:
     """Return the leader's status of this period. Ten entries per second are committed."""
     numbered_status(driver, "node1", number + 1, number, state="Leader", commit_index=50 * number)
 
 
-def at_one_go(driver: FoldDriver, numbers: range) -> None:
+def at_one_go(driver: ReducerDriver, numbers: range) -> None:
     """Receive them a tenth of a millisecond apart."""
     for number in numbers:
         driver.now_ns += 100_000
         beat(driver, number)
 
 
-def highest_rate(driver: FoldDriver) -> float:
+def highest_rate(driver: ReducerDriver) -> float:
     rates = driver.series.get(RATE)
     assert rates is not None
     return float(max(rates.values))
 
 
-def live_for_three_beats() -> FoldDriver:
-    driver = FoldDriver("node1")
+def live_for_three_beats() -> ReducerDriver:
+    driver = ReducerDriver("node1")
     for number in range(3):
         beat(driver, number)
         driver.wait(5)
@@ -424,7 +424,7 @@ def test_delayed_statuses_give_no_commit_rate() -> None:
 
 @pytest.mark.parametrize(("waiting_index", "rate"), [(1_000, 10), (200, 0)], ids=["survivor", "from a snapshot"])
 def test_first_commits_after_a_long_election_count_unless_the_node_restarted(waiting_index: int, rate: int) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1", "Leader", commit=1_000)
     for term in range(2, 22):
         driver.wait(5)

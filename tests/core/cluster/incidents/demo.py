@@ -2,11 +2,11 @@
 
 from datetime import UTC
 
-from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, tick
-from helios_desktop.core.timeline.description import IncidentDescription, describe_incident
+from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
 from helios_desktop.demo.observer import SimulationObserver
 from helios_gateway.simulation.engine.network import NetworkProfile
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -18,7 +18,7 @@ class Demo:
     """The simulation with the messages of the demo gateway, folded without a socket."""
 
     def __init__(self, seed: int = 1, delay_s: float = 0.000_25) -> None:
-        simulation = Simulation(seed=seed, is_calm=True, network_profile=NetworkProfile(delay_s))
+        simulation = Simulation(seed=seed, is_stable=True, network_profile=NetworkProfile(delay_s))
         self.cluster = SimulatedCluster(simulation, now_ns=lambda: 0, speed=1, since_ns=1_800_000_000 * NS)
         self.state = ClusterState()
         self.incidents: dict[tuple[str, int], Incident] = {}
@@ -29,7 +29,7 @@ class Demo:
 
     def _see(self, observation: Observation) -> None:
         self.observations.append(observation)
-        self.state, events = fold(self.state, observation)
+        self.state, events = apply_observation(self.state, observation)
         self.incidents |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
 
     def run(self, seconds: int) -> None:

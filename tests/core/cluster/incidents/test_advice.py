@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from helios_protocol.timestamps import NS
-from tests.support.fold_driver import three_live
 from tests.support.incidents import steps_for
+from tests.support.reducer_driver import three_live
 
 
 def test_both_ends_of_the_network_can_be_told_apart() -> None:

@@ -8,15 +8,15 @@ from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.times import TimeBounds
 from tests.core.cluster.reporting import report, watched
-from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, types
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, types
 
 
-def stop(driver: FoldDriver, node: str, leader: str = "node1", term: int = 1) -> None:
+def stop(driver: ReducerDriver, node: str, leader: str = "node1", term: int = 1) -> None:
     driver.frame(node, "error", STOPPED)
     report(driver, leader, term, lost=(node,), reporting=tuple(other for other in THREE if other != node))
 
 
-def incidents(driver: FoldDriver) -> list[Incident]:
+def incidents(driver: ReducerDriver) -> list[Incident]:
     return [row.incident for row in incident_rows(driver.events, open_rows(driver.state, driver.now_ns))]
 
 

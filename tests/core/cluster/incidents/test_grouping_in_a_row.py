@@ -2,8 +2,8 @@
 
 import pytest
 
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.incidents.title import parts_of
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, nodes_of
@@ -27,7 +27,7 @@ def test_freeze_after_a_restart_is_a_fault_of_its_own(
     state = ClusterState()
     resolved = []
     for observation in real_fault(f"{name}.json.xz"):
-        state, events = fold(state, observation)
+        state, events = apply_observation(state, observation)
         resolved += [item.body for item in events if isinstance(item.body, Incident) and item.body.until_ns is not None]
         assert "disk_hangs" not in {finding.cause for finding in state.health.findings}
     parts = [part for incident in (*resolved, *state.open_incidents) for part in parts_of(incident.faults)]

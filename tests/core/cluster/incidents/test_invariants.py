@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.incidents.grouping import STANDING_NS, update_incidents
 from helios_desktop.core.cluster.incidents.rows import episode_rows, incident_row
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import tick
@@ -54,7 +54,9 @@ class Findings:
         for _tick in range(ticks):
             now = tick(self.state.now_ns + tick_s * NS)
             state = replace(self.state, now_ns=now.received_ns, last_tick=now)
-            facts = Facts(state, self._evidence, Leadership(), {**state.health.members, **members}, WriteVerdict())
+            facts = RuleContext(
+                state, self._evidence, Leadership(), {**state.health.members, **members}, WriteVerdict()
+            )
             self.state, events = update_incidents(state, facts, findings, now)
             reported = (event.body for event in events if isinstance(event.body, Incident))
             for incident in (*reported, *self.state.open_incidents):

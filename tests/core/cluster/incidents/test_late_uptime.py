@@ -2,12 +2,12 @@
 
 import pytest
 
-from tests.core.cluster.health.guide_cluster import FakeGuideCluster
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster
 from tests.support.timelines import followed, rows_of
 
 
-def recovered_cluster(*, has_uptime: bool) -> FakeGuideCluster:
-    cluster = FakeGuideCluster()
+def recovered_cluster(*, has_uptime: bool) -> FakeSpecCluster:
+    cluster = FakeSpecCluster()
     if has_uptime:
         cluster.report_uptime("node3", 900)
     cluster.fail(["node3"])
@@ -16,7 +16,7 @@ def recovered_cluster(*, has_uptime: bool) -> FakeGuideCluster:
     return cluster
 
 
-def fault_count(cluster: FakeGuideCluster) -> int:
+def fault_count(cluster: FakeSpecCluster) -> int:
     return sum(row.type == "fault" for row in rows_of(followed(cluster.observations)))
 
 

@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 
-from helios_desktop.core.timeline.description import IncidentDescription
+from helios_desktop.core.timeline.incident_description import IncidentDescription
 from helios_protocol.timestamps import NS
 
 _PRESENT = re.compile(

@@ -3,10 +3,10 @@
 from typing import Any
 
 from helios_desktop.core.model.event import Event
-from tests.support.fold_driver import THREE, FoldDriver
+from tests.support.reducer_driver import THREE, ReducerDriver
 
 
-def numbered_status(driver: FoldDriver, observer: str, seq: int, prev: int, **reported: Any) -> tuple[Event, ...]:
+def numbered_status(driver: ReducerDriver, observer: str, seq: int, prev: int, **reported: Any) -> tuple[Event, ...]:
     """Receive a status with our gateway's sequence numbers."""
     data = {"node_id": observer, "state": "Follower", "commit_index": 9, "leader": "node1", "term": 1} | reported
     peers = [member for member in reported.get("members", THREE) if member != observer]

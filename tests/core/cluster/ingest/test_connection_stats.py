@@ -15,12 +15,12 @@ from helios_protocol.messages import Malformed, Unknown
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import format_timestamp
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.fold_driver import NS, THREE, FoldDriver, real_data, three_live, types
-from tests.support.guide_messages import UNSUBSCRIBE_FRAME
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, real_data, three_live, types
+from tests.support.spec_messages import UNSUBSCRIBE_FRAME
 
 
 def test_each_message_is_one_event() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     for message_type in ("pong", "custom_metrics", "brand_new"):
         (event,) = driver.frame("node1", message_type, {}, timestamp="2024-01-15T10:30:00Z")
         assert event.type == message_type
@@ -30,7 +30,7 @@ def test_each_message_is_one_event() -> None:
 
 
 def test_malformed_messages_are_counted_and_are_events_with_their_text() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     for text in ("not json", '{"type":"status","data":5}'):
         (event,) = driver.text("node1", text)
         assert event.type == "malformed"
@@ -48,7 +48,7 @@ def test_received_type_with_the_name_of_an_inferred_one_is_kept() -> None:
 
 
 def test_state_has_the_time_of_the_last_observation() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     clocks_ns = []
     seen: list[Callable[[], object]] = [
         lambda: driver.phase("node1", Phase.LIVE),
@@ -89,7 +89,7 @@ def test_oldest_ended_gap_is_dropped() -> None:
 
 
 def test_pong_gives_round_trip_and_clock_offset() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.now_ns += 4_000_000
     stamp = format_timestamp(driver.now_ns - 2_000_000 + 7_000_000)
@@ -102,7 +102,7 @@ def test_pong_gives_round_trip_and_clock_offset() -> None:
 
 
 def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node1")
@@ -111,7 +111,7 @@ def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
 
 
 def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.text("node1", '{"type":"pong","timestamp":"noon"}')
     assert driver.observer("node1").traffic.rtt_ns == 0
@@ -119,7 +119,7 @@ def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
 
 
 def test_message_rate_covers_the_last_ten_seconds() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.wait(1)
     for _ in range(20):
         driver.frame("node1", "custom_metrics", {})
@@ -143,7 +143,7 @@ def test_message_rate_covers_the_last_ten_seconds() -> None:
 
 
 def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     driver.status("node1")
     assert driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
@@ -162,7 +162,7 @@ def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
 
 
 def test_unchanged_subscription_keeps_topics_confirmed() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1")
     before = driver.observer("node1").traffic.topics[Topic.STATUS]
     driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
@@ -196,7 +196,7 @@ def test_topics_turned_on_together_each_end_their_gap() -> None:
 
 
 def test_missing_message_is_a_gap_of_unknown_size() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=5)
     since_ns = driver.now_ns
@@ -212,7 +212,7 @@ def test_missing_message_is_a_gap_of_unknown_size() -> None:
 
 @pytest.mark.parametrize("sent", [PING_FRAME, subscribe_frame(ALL_TOPICS)])
 def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
     driver.text("node1", sent, Kind.SENT)
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=7)
@@ -220,7 +220,7 @@ def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
 
 
 def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
     driver.frame("node1", "custom_metrics", {}, boot="b", seq=2, prev=1)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -254,7 +254,7 @@ def test_gap_after_a_timeout_begins_with_the_last_message() -> None:
 
 
 def test_first_connection_is_a_gap_only_if_it_fails() -> None:
-    driver = FoldDriver("node2")
+    driver = ReducerDriver("node2")
     driver.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     driver.wait(3)
     driver.live("node1")
@@ -262,7 +262,7 @@ def test_first_connection_is_a_gap_only_if_it_fails() -> None:
 
 
 def test_connection_state_keeps_its_login_path() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     first = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 3, 7 * NS, 8 * NS, "/login")
     again = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 4, 9 * NS)
     since_ns = driver.now_ns
@@ -282,7 +282,7 @@ def test_connection_state_keeps_its_login_path() -> None:
 
 
 def test_connection_belongs_to_the_node_in_its_name_until_the_first_status() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     reported = [driver.live("node1")[0]]
     driver.status("node1", "Leader")
     reported += [driver.live(observer)[0] for observer in ("node3", "gateway")]
@@ -290,7 +290,7 @@ def test_connection_belongs_to_the_node_in_its_name_until_the_first_status() -> 
 
 
 def test_connection_after_polling_makes_nothing_stale() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
     driver.phase("node1", Phase.LIVE)
@@ -298,7 +298,7 @@ def test_connection_after_polling_makes_nothing_stale() -> None:
 
 
 def test_connection_events_only_for_changes() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     assert types(driver.phase("node1", Phase.CONNECTING)) == ["connection"]
     assert driver.phase("node1", Phase.CONNECTING) == ()
     assert types(driver.phase("node1", Phase.BACKOFF, Cause.TIMEOUT, 1)) == ["connection_failed"]

@@ -15,7 +15,7 @@ from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.cluster.ingest.numbered import numbered_status
-from tests.support.fold_driver import THREE, FoldDriver, real_data
+from tests.support.reducer_driver import THREE, ReducerDriver, real_data
 
 METRICS = ("custom_metrics", {"load": {"type": "gauge", "value": 1.0, "help": ""}})
 
@@ -24,12 +24,12 @@ def types(events: tuple[Event, ...]) -> list[str]:
     return [event.type for event in events]
 
 
-def send(driver: FoldDriver, seq: int, prev: int, boot: str = "a", observer: str = "node1") -> tuple[Event, ...]:
+def send(driver: ReducerDriver, seq: int, prev: int, boot: str = "a", observer: str = "node1") -> tuple[Event, ...]:
     """Receive a message with our gateway's sequence numbers."""
     return driver.frame(observer, *METRICS, boot=boot, seq=seq, prev=prev)
 
 
-def lost_after(driver: FoldDriver, seq: int, observer: str = "node1") -> int:
+def lost_after(driver: ReducerDriver, seq: int, observer: str = "node1") -> int:
     """Receive messages up to `seq`, then disconnect for four seconds. Return when the gap began."""
     driver.live(observer)
     send(driver, seq, 0, observer=observer)
@@ -41,7 +41,7 @@ def lost_after(driver: FoldDriver, seq: int, observer: str = "node1") -> int:
 
 
 def test_resumed_connection_has_a_gap_without_lost_messages() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     since_ns = lost_after(driver, 5)
     assert types(driver.live("node1")) == ["connection", "connection"]
     assert driver.state.gaps == (Gap("node1", "disconnected", since_ns),)
@@ -57,7 +57,7 @@ def test_resumed_connection_has_a_gap_without_lost_messages() -> None:
 
 @pytest.mark.parametrize(("boot", "seq", "prev"), [("a", 90, 0), ("a", 90, 4), ("a", 90, 6), ("b", 6, 5), ("b", 1, 0)])
 def test_connection_without_resume_leaves_the_gap_size_unknown(boot: str, seq: int, prev: int) -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     since_ns = lost_after(driver, 5)
     driver.live("node1")
     assert types(send(driver, seq, prev, boot)) == ["custom_metrics", "gap"]
@@ -66,7 +66,7 @@ def test_connection_without_resume_leaves_the_gap_size_unknown(boot: str, seq: i
 
 
 def test_gap_ends_without_a_count_if_a_go_gateway_replaces_ours() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     since_ns = lost_after(driver, 5)
     driver.live("node1")
     assert types(driver.frame("node1", *METRICS)) == ["custom_metrics", "gap"]
@@ -74,7 +74,7 @@ def test_gap_ends_without_a_count_if_a_go_gateway_replaces_ours() -> None:
 
 
 def test_gap_continues_over_connections_without_messages() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     since_ns = lost_after(driver, 5)
     driver.phase("node1", Phase.SYNCING)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 2)
@@ -88,7 +88,7 @@ def test_gap_continues_over_connections_without_messages() -> None:
 
 
 def test_polling_ends_the_gap() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     since_ns = lost_after(driver, 5)
     assert types(driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)) == ["connection", "gap"]
     blocked = Gap("node1", "disconnected", since_ns, driver.now_ns)
@@ -101,7 +101,7 @@ def test_polling_ends_the_gap() -> None:
 
 
 def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     numbered_status(driver, "node1", 5, 0)
     for seq in (6, 7):
         driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -116,7 +116,7 @@ def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
 
 
 def test_view_after_catching_up_is_updated_with_the_pong() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     numbered_status(driver, "node1", 5, 0)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node1")
@@ -130,7 +130,7 @@ def test_view_after_catching_up_is_updated_with_the_pong() -> None:
 
 
 def test_checkpoint_before_the_first_message_is_restored() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     since_ns = lost_after(driver, 5)
     driver.live("node1")
     driver.state = restore(store(driver.state))
@@ -139,7 +139,7 @@ def test_checkpoint_before_the_first_message_is_restored() -> None:
 
 
 def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
     driver.frame("node1", "pong", None, boot="a", seq=5, prev=0)
     off_ns = driver.now_ns
@@ -157,7 +157,7 @@ def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
 
 
 def test_dropped_messages_are_a_gap_with_their_number() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     send(driver, 5, 0)
     since_ns = driver.now_ns
     driver.wait(2)
@@ -171,7 +171,7 @@ def test_dropped_messages_are_a_gap_with_their_number() -> None:
 
 
 def test_reported_loss_without_a_sequence_gap_is_a_gap() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     send(driver, 5, 0)
     _, gap = driver.frame("node1", "error", {"error": "x", "lost": 1}, boot="a", seq=7, prev=5)
     assert isinstance(gap.body, Gap)
@@ -180,26 +180,26 @@ def test_reported_loss_without_a_sequence_gap_is_a_gap() -> None:
 
 @pytest.mark.parametrize("lost", [None, 0, -1, "many", True, 1.5, []])
 def test_error_without_a_lost_count_is_no_gap(lost: Any) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     send(driver, 5, 0)
     assert types(driver.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=7, prev=5)) == ["error"]
 
 
 @pytest.mark.parametrize("lost", [None, 0, -1])
 def test_gap_before_an_error_without_a_count_has_unknown_size(lost: int | None) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     send(driver, 5, 0)
     _, gap = driver.frame("node1", "error", {"error": "x", "lost": lost}, boot="a", seq=9, prev=7)
     assert gap.body == Gap("node1", "lost", driver.now_ns, driver.now_ns)
 
 
 def test_lost_count_without_sequence_numbers_is_ignored() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     assert types(driver.frame("node1", "error", {"error": "x", "lost": 9})) == ["error"]
 
 
 def test_replayed_status_is_no_evidence_for_the_present() -> None:
-    driver = FoldDriver("node1", "node2")
+    driver = ReducerDriver("node1", "node2")
     numbered_status(driver, "node1", 5, 0)
     numbered_status(driver, "node2", 5, 0)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
@@ -232,7 +232,7 @@ steps = st.lists(
 
 @given(steps)
 def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     boot = 0
     seq = 1
     expected: list[tuple[str, int | None]] = []
@@ -273,7 +273,7 @@ def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
 
 
 def test_lost_count_is_encoded_beside_the_documented_keys() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     text = json.dumps({"type": "error", "data": {"error": "x", "lost": 3}})
     (event,) = driver.text("node1", text)
     assert json.loads(event.observation.text)["data"]["lost"] == 3
@@ -281,7 +281,7 @@ def test_lost_count_is_encoded_beside_the_documented_keys() -> None:
 
 
 def test_old_follower_role_in_a_replay_does_not_depose_the_leader() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     for seq, node in enumerate(THREE, 1):
         numbered_status(driver, node, seq, 0, state="Leader" if node == "node1" else "Follower")
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)

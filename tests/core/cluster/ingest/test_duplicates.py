@@ -8,21 +8,21 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import CustomMetrics, Metric, PeerChange, Snapshot, StateChange
-from tests.support.fold_driver import NS, THREE, FoldDriver, keep, three_live, types
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, keep, three_live, types
 
 COUNTER = {"type": "counter", "help": "", "value": 1}
 UNREADABLE: dict[str, object] = {"type": 7}
 
 
-def real() -> FoldDriver:
-    driver = FoldDriver(*THREE)
+def real() -> ReducerDriver:
+    driver = ReducerDriver(*THREE)
     driver.real_status("node1", "Leader", 5)
     driver.real_status("node2", term=5)
     driver.wait(5)
     return driver
 
 
-def of_type(driver: FoldDriver, event_type: str) -> list[Event]:
+def of_type(driver: ReducerDriver, event_type: str) -> list[Event]:
     return [event for event in driver.events if event.type == event_type]
 
 

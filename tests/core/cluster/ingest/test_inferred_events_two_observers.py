@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.fold_driver import FoldDriver, types
+from tests.support.reducer_driver import ReducerDriver, types
 
 BEFORE: dict[str, Any] = {
     "uptime_stats": {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0},
@@ -18,8 +18,8 @@ AFTER: dict[str, Any] = {
 }
 
 
-def two_live() -> FoldDriver:
-    driver = FoldDriver("gw1", "gw2")
+def two_live() -> ReducerDriver:
+    driver = ReducerDriver("gw1", "gw2")
     for gateway in ("gw1", "gw2"):
         driver.real_status(gateway, node="node1", **BEFORE)
     return driver
@@ -75,7 +75,7 @@ def test_no_status_timeout_if_another_gateway_reports_the_node() -> None:
 
 @pytest.mark.parametrize("beats", [7, 8])
 def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
-    driver = FoldDriver("gw1", "gw2")
+    driver = ReducerDriver("gw1", "gw2")
     for beat in range(beats):
         driver.wait(2.5)
         driver.real_status(("gw1", "gw2")[beat % 2], "Leader", 3, 100 + beat, node="node1")
@@ -83,7 +83,7 @@ def test_commit_index_follows_either_gateway_of_the_leader(beats: int) -> None:
 
 
 def test_two_nodes_with_one_id_do_not_take_turns_as_leader() -> None:
-    driver = FoldDriver("gw1", "gw2")
+    driver = ReducerDriver("gw1", "gw2")
     for _beat in range(6):
         for gateway, role in (("gw1", "Leader"), ("gw2", "Follower")):
             driver.wait(2.5)

@@ -5,10 +5,10 @@ from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.fold_driver import FoldDriver, three_live
+from tests.support.reducer_driver import ReducerDriver, three_live
 
 
-def subscribe(driver: FoldDriver, topics: frozenset[Topic]) -> list[str]:
+def subscribe(driver: ReducerDriver, topics: frozenset[Topic]) -> list[str]:
     """Subscribe at all gateways, and return the events."""
     frame = subscribe_frame(topics)
     return [summary(event) for name in driver.state.observers for event in driver.text(name, frame, Kind.SENT)]

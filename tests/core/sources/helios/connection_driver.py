@@ -5,7 +5,7 @@ from typing import Any
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
 from helios_desktop.core.sources.helios.connection import Connection
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     Announce,
     Connect,
     Effect,
@@ -21,7 +21,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
 )
 from helios_desktop.core.sources.net.failures import Failure
-from helios_protocol.endpoints import LoginAnswer, RestCall
+from helios_protocol.endpoints import LoginResponse, RestCall
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS
 
@@ -71,7 +71,7 @@ class ConnectionDriver:
         if self.connection.phase is Phase.AUTHENTICATING:
             [call] = effects
             assert isinstance(call, LogIn)
-            self.give(TokenReceived(call.number, LoginAnswer("token", expires_in=900, refresh_token="refresh")))
+            self.give(TokenReceived(call.number, LoginResponse("token", expires_in=900, refresh_token="refresh")))
         self.open()
 
     def open(self) -> None:

@@ -6,7 +6,7 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.net.failures import Failure
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_protocol.timestamps import NS
 
 NOW_NS = 1_800_000_000 * NS
@@ -27,18 +27,20 @@ def test_missing_token_needs_a_login_if_the_user_can_log_in() -> None:
 
 def test_expires_in_has_priority_over_the_jwt() -> None:
     tokens = make_tokens()
-    tokens.apply_login(LoginAnswer(make_jwt(NOW_NS / NS + 5000), expires_in=600), NOW_NS)
+    tokens.apply_login(LoginResponse(make_jwt(NOW_NS / NS + 5000), expires_in=600), NOW_NS)
     assert tokens.expires_ns == NOW_NS + 600 * NS
 
 
 def test_jwt_contains_its_expiry() -> None:
     tokens = make_tokens()
-    tokens.apply_login(LoginAnswer(make_jwt(NOW_NS // NS + 5000)), NOW_NS)
+    tokens.apply_login(LoginResponse(make_jwt(NOW_NS // NS + 5000)), NOW_NS)
     assert tokens.expires_ns == NOW_NS + 5000 * NS
 
 
-@pytest.mark.parametrize("answer", [LoginAnswer("f" * 64), LoginAnswer("x", expires_in=-5), LoginAnswer("x", 1e300)])
-def test_token_without_valid_expiry_has_the_configured_lifetime(answer: LoginAnswer) -> None:
+@pytest.mark.parametrize(
+    "answer", [LoginResponse("f" * 64), LoginResponse("x", expires_in=-5), LoginResponse("x", 1e300)]
+)
+def test_token_without_valid_expiry_has_the_configured_lifetime(answer: LoginResponse) -> None:
     tokens = make_tokens()
     tokens.apply_login(answer, NOW_NS)
     assert tokens.expires_ns == NOW_NS + 900 * NS
@@ -46,15 +48,15 @@ def test_token_without_valid_expiry_has_the_configured_lifetime(answer: LoginAns
 
 def test_jwt_expired_by_our_clock_is_not_renewed_in_a_loop() -> None:
     tokens = make_tokens()
-    tokens.apply_login(LoginAnswer(make_jwt(NOW_NS // NS - 3600)), NOW_NS)
+    tokens.apply_login(LoginResponse(make_jwt(NOW_NS // NS - 3600)), NOW_NS)
     assert not tokens.needs_login(NOW_NS)
 
 
 def test_token_is_renewed_before_it_expires() -> None:
     tokens = make_tokens()
-    tokens.apply_login(LoginAnswer("x", expires_in=900), NOW_NS)
+    tokens.apply_login(LoginResponse("x", expires_in=900), NOW_NS)
     assert tokens.renew_ns == NOW_NS + 840 * NS
-    tokens.apply_login(LoginAnswer("x", expires_in=100), NOW_NS)
+    tokens.apply_login(LoginResponse("x", expires_in=100), NOW_NS)
     assert tokens.renew_ns == NOW_NS + 80 * NS
     assert not tokens.needs_login(NOW_NS + 79 * NS)
     assert tokens.needs_login(NOW_NS + 80 * NS)
@@ -62,14 +64,14 @@ def test_token_is_renewed_before_it_expires() -> None:
 
 def test_token_renewals_have_a_minimum_interval() -> None:
     tokens = make_tokens()
-    tokens.apply_login(LoginAnswer("x", expires_in=0.5), NOW_NS)
+    tokens.apply_login(LoginResponse("x", expires_in=0.5), NOW_NS)
     assert tokens.renew_ns == NOW_NS + 10 * NS
 
 
 def test_refresh_token_is_kept_until_it_is_replaced() -> None:
     tokens = make_tokens()
-    tokens.apply_login(LoginAnswer("a", refresh_token="r1"), NOW_NS)
-    tokens.apply_login(LoginAnswer("b"), NOW_NS)
+    tokens.apply_login(LoginResponse("a", refresh_token="r1"), NOW_NS)
+    tokens.apply_login(LoginResponse("b"), NOW_NS)
     assert tokens.refresh_token == "r1"
     tokens.refresh_token = ""
     assert tokens.refresh_token == ""
@@ -90,7 +92,7 @@ def test_given_token_is_never_renewed_without_login() -> None:
 def test_refusal_says_what_is_wrong_with_the_token() -> None:
     fetched = make_tokens()
     given = make_tokens(make_jwt(NOW_NS // NS + 100))
-    fetched.apply_login(LoginAnswer("x", expires_in=100), NOW_NS)
+    fetched.apply_login(LoginResponse("x", expires_in=100), NOW_NS)
     for tokens, age_s, diagnosis in (
         (make_tokens(has_login=False), 0, Diagnosis.LOGIN_REQUIRED),
         (given, 99, Diagnosis.TOKEN_REFUSED),
@@ -105,5 +107,5 @@ def test_login_starts_renewals_that_were_given_up() -> None:
     tokens = make_tokens("given")
     tokens.renewal_failed(NOW_NS, permanent=True)
     assert not tokens.should_renew(NOW_NS)
-    tokens.apply_login(LoginAnswer("x"), NOW_NS)
+    tokens.apply_login(LoginResponse("x"), NOW_NS)
     assert tokens.should_renew(NOW_NS + 60 * NS)

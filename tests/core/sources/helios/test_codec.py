@@ -7,7 +7,7 @@ from unittest.mock import patch
 import pytest
 
 from helios_desktop.core.sources.helios.codec import decode, decode_body, split_frame
-from helios_desktop.core.sources.helios.dialects import PartialDecoder
+from helios_desktop.core.sources.helios.lenient_decoder import PartialDecoder
 from helios_protocol.json_codec import decode_as, encode
 from helios_protocol.messages import (
     Body,
@@ -28,7 +28,7 @@ from helios_protocol.messages import (
 )
 from tests.support.captured_frames import captured_frames
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
-from tests.support.guide_server import EXAMPLES, TIMESTAMP, message_text
+from tests.support.spec_server import EXAMPLES, TIMESTAMP, message_text
 
 BODIES: dict[str, Body] = {
     "status": Status("node1", "Leader", 5, 1000, 1000, "node1", ("node2", "node3")),

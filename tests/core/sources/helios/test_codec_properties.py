@@ -16,7 +16,7 @@ from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_protocol.json_codec import encode
 from helios_protocol.messages import DecodedFrame, Malformed, Status
-from tests.support import guide_server
+from tests.support import spec_server
 from tests.support.captured_frames import captured_frames
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
 from tests.support.examples import IS_FUZZING
@@ -45,7 +45,7 @@ FRAMES: Final = [
     *unlike_ones(captured_frames(CAPTURES)),
     *(
         json.dumps({"type": kind, "timestamp": "2024-01-15T10:30:00Z", "boot": "b", "seq": 2, "prev": 1, "data": data})
-        for kind, data in (("status", guide_server.EXAMPLES["status"]), ("latency", OUR_LATENCY))
+        for kind, data in (("status", spec_server.EXAMPLES["status"]), ("latency", OUR_LATENCY))
     ),
 ]
 

@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.connection import STABLE_S
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     CancelLogin,
     CloseSocket,
     Connect,
@@ -25,7 +25,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
+from helios_protocol.endpoints import LOGIN_PATHS, LoginResponse, RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
@@ -35,7 +35,7 @@ from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriv
 def test_connection_is_live_after_login_subscription_and_first_frame() -> None:
     driver = ConnectionDriver()
     assert driver.give(Connect()) == [LogIn(1, LOGIN_PATHS[0])]
-    assert driver.give(TokenReceived(1, LoginAnswer("t", expires_in=900))) == [OpenSocket(1, "t")]
+    assert driver.give(TokenReceived(1, LoginResponse("t", expires_in=900))) == [OpenSocket(1, "t")]
     assert driver.give(SocketOpened(1)) == [Send(1, subscribe_frame(ALL_TOPICS)), Send(1, PING_FRAME)]
     assert driver.give(FirstFrame(1)) == []
     assert [change.phase for change in driver.changes] == [
@@ -180,7 +180,7 @@ def test_reconnect_now_retries_a_rejected_login() -> None:
 def test_disconnect_cancels_a_login() -> None:
     driver = connecting()
     assert driver.give(Disconnect()) == [CancelLogin(1)]
-    assert driver.give(TokenReceived(1, LoginAnswer("late"))) == []
+    assert driver.give(TokenReceived(1, LoginResponse("late"))) == []
     assert driver.last.phase is Phase.CLOSED
     assert driver.connection.deadline_ns is None
 

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     CancelLogin,
     Connect,
     Disconnect,
@@ -16,7 +16,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     TokenReceived,
 )
 from helios_desktop.core.sources.net.failures import Failure
-from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer
+from helios_protocol.endpoints import LOGIN_PATHS, LoginResponse
 from helios_protocol.subscription import PING_FRAME
 from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
@@ -39,7 +39,7 @@ def test_rejected_token_without_login_needs_the_user() -> None:
 def test_rejected_token_is_replaced_by_one_login() -> None:
     driver = connecting(token="given", has_login=True)
     assert driver.lose(Cause.BAD_CREDENTIALS) == [LogIn(1, LOGIN_PATHS[0])]
-    assert driver.give(TokenReceived(1, LoginAnswer("fresh"))) == [OpenSocket(2, "fresh")]
+    assert driver.give(TokenReceived(1, LoginResponse("fresh"))) == [OpenSocket(2, "fresh")]
     assert driver.lose(Cause.BAD_CREDENTIALS) == []
     assert driver.last.phase is Phase.REJECTED
 
@@ -47,7 +47,7 @@ def test_rejected_token_is_replaced_by_one_login() -> None:
 def test_login_is_retried_again_after_the_connection_was_live() -> None:
     driver = connecting(token="given", has_login=True)
     driver.lose(Cause.BAD_CREDENTIALS)
-    driver.give(TokenReceived(1, LoginAnswer("fresh")))
+    driver.give(TokenReceived(1, LoginResponse("fresh")))
     driver.open()
     driver.lose()
     driver.wake()
@@ -64,7 +64,7 @@ def test_missing_login_path_is_followed_by_the_next_one() -> None:
     driver = connecting()
     assert driver.give(LoginFailed(1, Failure(Cause.NOT_FOUND))) == [LogIn(2, LOGIN_PATHS[1])]
     assert driver.last.login_path == ""
-    driver.give(TokenReceived(2, LoginAnswer("t")))
+    driver.give(TokenReceived(2, LoginResponse("t")))
     assert driver.last.login_path == LOGIN_PATHS[1]
     assert driver.lose(Cause.BAD_CREDENTIALS) == [LogIn(3, LOGIN_PATHS[1])]
 
@@ -87,7 +87,7 @@ def test_token_renewal_keeps_the_socket_and_announces_the_expiry() -> None:
         effects = driver.wake()
     assert effects == [Send(1, PING_FRAME), Refresh(2, "refresh")]
     assert driver.now_ns == START_NS + 840 * NS
-    assert driver.give(TokenReceived(2, LoginAnswer("t2", expires_in=900))) == []
+    assert driver.give(TokenReceived(2, LoginResponse("t2", expires_in=900))) == []
     assert driver.last.phase == Phase.LIVE
     assert driver.last.token_expires_at_ns == driver.now_ns + 900 * NS
 
@@ -148,7 +148,7 @@ def test_token_that_expires_soon_is_renewed_before_a_reconnect() -> None:
     driver.lose()
     assert driver.wake() == [Refresh(2, "refresh")]
     assert driver.last.phase is Phase.AUTHENTICATING
-    assert driver.give(TokenReceived(2, LoginAnswer("t2"))) == [OpenSocket(2, "t2")]
+    assert driver.give(TokenReceived(2, LoginResponse("t2"))) == [OpenSocket(2, "t2")]
 
 
 def test_reconnect_waits_for_a_token_renewal_in_progress() -> None:
@@ -157,7 +157,7 @@ def test_reconnect_waits_for_a_token_renewal_in_progress() -> None:
     driver.lose()
     assert driver.wake() == []
     assert driver.last.phase is Phase.AUTHENTICATING
-    assert driver.give(TokenReceived(2, LoginAnswer("t2"))) == [OpenSocket(2, "t2")]
+    assert driver.give(TokenReceived(2, LoginResponse("t2"))) == [OpenSocket(2, "t2")]
 
 
 def test_last_login_path_is_tried_first() -> None:
@@ -171,14 +171,14 @@ def test_custom_login_path_is_tried_before_the_known_ones() -> None:
     assert driver.give(Connect()) == [LogIn(1, "/sso/login")]
     assert driver.give(LoginFailed(1, Failure(Cause.NOT_FOUND))) == [LogIn(2, LOGIN_PATHS[0])]
     assert driver.give(LoginFailed(2, Failure(Cause.NOT_FOUND))) == [LogIn(3, LOGIN_PATHS[1])]
-    driver.give(TokenReceived(3, LoginAnswer("t")))
+    driver.give(TokenReceived(3, LoginResponse("t")))
     assert driver.last.login_path == LOGIN_PATHS[1]
     assert driver.lose(Cause.BAD_CREDENTIALS) == [LogIn(4, LOGIN_PATHS[1])]
 
 
 def test_token_refresh_keeps_the_login_path() -> None:
     driver = renewing()
-    driver.give(TokenReceived(2, LoginAnswer("t2")))
+    driver.give(TokenReceived(2, LoginResponse("t2")))
     assert driver.last.login_path == LOGIN_PATHS[0]
 
 
@@ -188,7 +188,7 @@ def test_token_is_refreshed_before_a_reconnect() -> None:
     driver.lose()
     assert driver.wake() == [Refresh(2, "refresh")]
     assert driver.last.phase is Phase.AUTHENTICATING
-    assert driver.give(TokenReceived(2, LoginAnswer("t2"))) == [OpenSocket(2, "t2")]
+    assert driver.give(TokenReceived(2, LoginResponse("t2"))) == [OpenSocket(2, "t2")]
 
 
 @pytest.mark.parametrize(
@@ -200,7 +200,7 @@ def test_token_is_renewed_by_login_if_the_gateway_has_no_refresh(cause: Cause) -
     driver.lose()
     driver.wake()
     assert driver.give(LoginFailed(2, Failure(cause))) == [LogIn(3, LOGIN_PATHS[0])]
-    assert driver.give(TokenReceived(3, LoginAnswer("t2"))) == [OpenSocket(2, "t2")]
+    assert driver.give(TokenReceived(3, LoginResponse("t2"))) == [OpenSocket(2, "t2")]
     driver.open()
     driver.live_for(30)
     driver.lose()
@@ -266,7 +266,7 @@ def test_token_renewal_without_response_is_a_failed_attempt() -> None:
 
 def test_short_token_is_renewed_between_two_pings() -> None:
     driver = connecting()
-    driver.give(TokenReceived(1, LoginAnswer("t", expires_in=20)))
+    driver.give(TokenReceived(1, LoginResponse("t", expires_in=20)))
     driver.open()
     assert driver.live_for(16)[-1] == LogIn(2, LOGIN_PATHS[0])
     driver.give(LoginFailed(2, Failure(Cause.TIMEOUT)))
@@ -302,6 +302,6 @@ def test_login_path_that_vanishes_means_another_server(given: Diagnosis, shown: 
 
 def test_missing_socket_after_a_login_means_a_refused_upgrade() -> None:
     driver = connecting()
-    driver.give(TokenReceived(1, LoginAnswer("t")))
+    driver.give(TokenReceived(1, LoginResponse("t")))
     driver.lose_for_good(Cause.NOT_FOUND)
     assert driver.last.diagnosis is Diagnosis.UPGRADE_REFUSED

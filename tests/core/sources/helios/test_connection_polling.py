@@ -8,7 +8,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.connection import MAX_FAILED_POLLS, SOCKET_RETRY_S
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     CancelRead,
     CloseSocket,
     Connect,
@@ -34,7 +34,7 @@ from helios_desktop.core.sources.helios.timers import (
     REFUSED_PAUSE_S,
 )
 from helios_desktop.core.sources.net.failures import Failure
-from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
+from helios_protocol.endpoints import LOGIN_PATHS, LoginResponse, RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS
@@ -55,7 +55,7 @@ def polling(*, has_token: bool = True, has_login: bool | None = None) -> Connect
     driver = ConnectionDriver(token="given" if has_token else "", has_login=has_login)
     effects = driver.give(Connect())
     if effects == [LogIn(1, LOGIN_PATHS[0])]:
-        driver.give(TokenReceived(1, LoginAnswer("token", expires_in=900)))
+        driver.give(TokenReceived(1, LoginResponse("token", expires_in=900)))
     driver.block()
     return driver
 
@@ -103,7 +103,7 @@ def test_rest_requests_use_the_current_token() -> None:
             assert read.token == "token"
             driver.give(ReadEnded(read.number, 200))
         renewals = [effect for effect in effects if isinstance(effect, Refresh)]
-    driver.give(TokenReceived(2, LoginAnswer("t2")))
+    driver.give(TokenReceived(2, LoginResponse("t2")))
     [read] = reads_of(driver.live_for(5))
     assert read.token == "t2"
 
@@ -124,13 +124,13 @@ def test_unauthorized_rest_request_renews_the_token_once() -> None:
     driver.go_live()
     assert driver.give(ReadEnded(1, 401, REFUSED)) == [Refresh(2, "refresh")]
     assert driver.connection.phase is Phase.LIVE
-    driver.give(TokenReceived(2, LoginAnswer("t2", expires_in=500)))
+    driver.give(TokenReceived(2, LoginResponse("t2", expires_in=500)))
     assert driver.live_for(6)[-1] == StartRead(2, RestCall.LATENCY, "t2")
     assert driver.give(ReadEnded(2, 401, REFUSED)) == []
     assert all(effect == Send(1, PING_FRAME) for effect in driver.live_for(400))
     # After the next regular renewal the request is sent again, and if it is refused, the token is renewed again.
     assert Refresh(3, "refresh") in driver.live_for(60)
-    [read] = reads_of(driver.give(TokenReceived(3, LoginAnswer("t3", expires_in=900))))
+    [read] = reads_of(driver.give(TokenReceived(3, LoginResponse("t3", expires_in=900))))
     assert read.token == "t3"
     assert driver.give(ReadEnded(read.number, 401, REFUSED)) == [Refresh(4, "refresh")]
 
@@ -140,7 +140,7 @@ def test_unauthorized_rest_request_renews_the_token_again_after_a_reconnect() ->
     driver.give(Poll(LATENCY))
     driver.go_live()
     driver.give(ReadEnded(1, 401, REFUSED))
-    driver.give(TokenReceived(2, LoginAnswer("t2")))
+    driver.give(TokenReceived(2, LoginResponse("t2")))
     driver.live_for(6)
     driver.give(ReadEnded(2, 401, REFUSED))
     driver.lose()
@@ -157,7 +157,7 @@ def test_unauthorized_rest_request_with_the_previous_token_is_ignored() -> None:
     effects = driver.give(Poll(LATENCY))
     assert effects == [StartRead(1, RestCall.LATENCY, "token")]
     assert Refresh(2, "refresh") in driver.live_for(3)
-    driver.give(TokenReceived(2, LoginAnswer("t2")))
+    driver.give(TokenReceived(2, LoginResponse("t2")))
     assert driver.give(ReadEnded(1, 401, REFUSED)) == []
     assert StartRead(2, RestCall.LATENCY, "t2") in driver.live_for(6)
 
@@ -196,7 +196,7 @@ def test_a_refused_renewal_is_shown_while_the_websocket_is_live() -> None:
     assert driver.last.cause == Cause.BAD_CREDENTIALS
     assert driver.last.detail == "401 Invalid credentials; missing data: latency"
     assert driver.give(Connect()) == [LogIn(2, LOGIN_PATHS[0])]
-    driver.give(TokenReceived(2, LoginAnswer("fresh")))
+    driver.give(TokenReceived(2, LoginResponse("fresh")))
     assert driver.changes[-1].cause == Cause.NONE
     assert driver.give(Connect()) == []
 
@@ -208,7 +208,7 @@ def test_a_new_token_ends_a_rest_refusal() -> None:
     [renewal] = driver.give(ReadEnded(1, 401, REFUSED))
     assert driver.last.cause is Cause.REST_REFUSED
     assert isinstance(renewal, Refresh)
-    driver.give(TokenReceived(renewal.number, LoginAnswer("fresh")))
+    driver.give(TokenReceived(renewal.number, LoginResponse("fresh")))
     assert (driver.last.phase, driver.last.cause) == (Phase.LIVE, Cause.NONE)
 
 
@@ -328,7 +328,7 @@ def test_unauthorized_diagnosis_is_followed_by_one_login() -> None:
     driver = connecting(token="given", has_login=True)
     driver.lose(Cause.NOT_HELIOS)
     assert driver.give(ReadEnded(1, 401, REFUSED)) == [LogIn(1, LOGIN_PATHS[0])]
-    assert driver.give(TokenReceived(1, LoginAnswer("fresh"))) == [OpenSocket(2, "fresh")]
+    assert driver.give(TokenReceived(1, LoginResponse("fresh"))) == [OpenSocket(2, "fresh")]
     driver.lose(Cause.NOT_HELIOS)
     driver.wake()
     driver.give(ReadEnded(2, 401, REFUSED))
@@ -450,7 +450,7 @@ def test_only_status_requests_count_as_failed_polls() -> None:
 def test_unauthorized_poll_is_followed_by_one_login() -> None:
     driver = polling(has_login=True)
     assert driver.poll_status(401, REFUSED) == [LogIn(1, LOGIN_PATHS[0])]
-    assert driver.give(TokenReceived(1, LoginAnswer("fresh", expires_in=900))) == [OpenSocket(2, "fresh")]
+    assert driver.give(TokenReceived(1, LoginResponse("fresh", expires_in=900))) == [OpenSocket(2, "fresh")]
     driver.block()
     assert driver.until_read().token == "fresh"
 
@@ -458,7 +458,7 @@ def test_unauthorized_poll_is_followed_by_one_login() -> None:
 def test_unauthorized_poll_after_a_new_login_needs_the_user() -> None:
     driver = polling(has_login=True)
     driver.poll_status(401, REFUSED)
-    driver.give(TokenReceived(1, LoginAnswer("fresh", expires_in=900)))
+    driver.give(TokenReceived(1, LoginResponse("fresh", expires_in=900)))
     driver.lose(Cause.NOT_HELIOS)
     driver.wake()
     driver.give(ReadEnded(3, 401, REFUSED))
@@ -493,7 +493,7 @@ def test_websocket_attempt_is_not_cancelled_when_polling_ends() -> None:
     driver.give(Connect())
     assert driver.poll_status(401, REFUSED) == [LogIn(1, LOGIN_PATHS[0])]
     assert driver.give(SocketOpened(2)) == []
-    assert driver.give(TokenReceived(1, LoginAnswer("fresh"))) == []
+    assert driver.give(TokenReceived(1, LoginResponse("fresh"))) == []
     assert driver.connection.phase is Phase.CONNECTING
     assert driver.wake() == [CloseSocket(2)]
     assert driver.give(SocketClosed(2, Failure(Cause.SERVER_CLOSED))) == [OpenSocket(3, "fresh")]
@@ -509,7 +509,7 @@ def test_token_is_renewed_while_polling() -> None:
                 driver.give(ReadEnded(effect.number, 200))
             elif isinstance(effect, OpenSocket):
                 driver.lose(Cause.NOT_HELIOS)
-    driver.give(TokenReceived(2, LoginAnswer("t2", expires_in=900)))
+    driver.give(TokenReceived(2, LoginResponse("t2", expires_in=900)))
     assert (driver.last.phase, driver.last.cause, driver.last.detail) == (
         Phase.POLLING, Cause.SOCKET_BLOCKED, "400 Bad Request",
     )  # fmt: skip

@@ -12,7 +12,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.connection import STABLE_S, Connection
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     Announce,
     CancelLogin,
     CancelRead,
@@ -40,7 +40,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.timers import FIRST_LIMIT_PAUSE_S, MIN_INTERVAL_S, MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from helios_protocol.endpoints import LOGIN_PATHS, LoginAnswer, RestCall
+from helios_protocol.endpoints import LOGIN_PATHS, LoginResponse, RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
@@ -233,7 +233,7 @@ class _Simulation:
     def login_succeeds(self) -> None:
         assert self.login is not None
         call, self.login = self.login, None
-        answer = LoginAnswer("token", self.rng.choice(LIVES_S), self.rng.choice([None, "refresh"]))
+        answer = LoginResponse("token", self.rng.choice(LIVES_S), self.rng.choice([None, "refresh"]))
         self.step(TokenReceived(call, answer))
 
     def login_fails(self) -> None:
@@ -328,7 +328,7 @@ class _Simulation:
         late: list[Input] = [
             SocketOpened(epoch), FirstFrame(epoch), SocketClosed(epoch, failure, ResumeCursor("late", 1)),
             LoginFailed(number, failure),
-            TokenReceived(number, LoginAnswer("late")), ReadEnded(-age if self.read is None else self.read - age, 200),
+            TokenReceived(number, LoginResponse("late")), ReadEnded(-age if self.read is None else self.read - age, 200),
         ]  # fmt: skip
         phase = self.connection.phase
         assert self.connection.step(self.rng.choice(late), self.now_ns) == ()

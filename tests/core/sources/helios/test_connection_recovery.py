@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from helios_desktop.core.sources.helios.connection import SOCKET_RETRY_S
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     CloseSocket,
     Connect,
     Effect,
@@ -26,7 +26,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 )
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, MAX_RETRY_AFTER_S, Retries
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import live
 
@@ -70,7 +70,7 @@ class Network:
         match effect:
             case LogIn(number) | Refresh(number):
                 if (failure := self._next()) is None:
-                    return [TokenReceived(number, LoginAnswer("token"))]
+                    return [TokenReceived(number, LoginResponse("token"))]
                 is_refusal = failure.cause is Cause.BAD_CREDENTIALS and not failure.diagnosis
                 self.refused_passwords += is_refusal and isinstance(effect, LogIn)
                 return [LoginFailed(number, failure)]

@@ -4,7 +4,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.helios.connection import STABLE_S
-from helios_desktop.core.sources.helios.connection_io import (
+from helios_desktop.core.sources.helios.effects import (
     CloseSocket,
     Connect,
     Disconnect,
@@ -23,7 +23,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.timers import SUSPENDED_S
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.sources.helios.connection_driver import ConnectionDriver, live
@@ -40,7 +40,7 @@ def log_in(driver: ConnectionDriver, effects: list[Effect]) -> list[Effect]:
     """Answer the only effect, which must be a login."""
     [call] = effects
     assert isinstance(call, LogIn)
-    return driver.give(TokenReceived(call.number, LoginAnswer("another", expires_in=900)))
+    return driver.give(TokenReceived(call.number, LoginResponse("another", expires_in=900)))
 
 
 def test_resume_cursor_is_boot_and_number_of_a_message() -> None:

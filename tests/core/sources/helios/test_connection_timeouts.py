@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.sources.helios.connection_io import CloseSocket, FirstFrame, Send, SocketOpened, Wake
+from helios_desktop.core.sources.helios.effects import CloseSocket, FirstFrame, Send, SocketOpened, Wake
 from helios_desktop.core.sources.helios.timers import BUFFERED_S, PING_INTERVAL_S, RECEIVE_TIMEOUT_S, SUSPENDED_S
 from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S
 from helios_protocol.subscription import PING_FRAME

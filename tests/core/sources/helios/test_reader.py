@@ -4,15 +4,15 @@ import pytest
 
 from helios_desktop.core.cluster.state import MAX_MESSAGE_TYPES, MessageCounters
 from helios_desktop.core.model.event import MonitorSuspended, summary
+from helios_desktop.core.model.member_report import Contact, MemberStatus, Restart, Role
 from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.model.report import Contact, MemberStatus, Restart, Role
 from helios_desktop.core.sources.helios.reader import MAX_REMEMBERED_PUSHES
 from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import StateChange
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import format_timestamp
 from helios_protocol.topics import Topic
-from tests.support.fold_driver import NS, STOPPED, THREE, FoldDriver, latency, peer, real_data, three_live, types
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, latency, peer, real_data, three_live, types
 
 STAMP = "2026-11-23T08:00:{:02d}.{:09d}Z"
 
@@ -21,12 +21,12 @@ def stamp(second: int, nanosecond: int = 1) -> str:
     return STAMP.format(second, nanosecond)
 
 
-def ledger(driver: FoldDriver, observer: str = "node1") -> MessageCounters:
+def ledger(driver: ReducerDriver, observer: str = "node1") -> MessageCounters:
     return driver.observer(observer).traffic.counters
 
 
 def test_stale_status_is_an_event_but_not_applied() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10), uptime="1m10s")
     events = driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5), uptime="1m5s")
     assert [event.type for event in events] == ["status_update"]
@@ -37,7 +37,7 @@ def test_stale_status_is_an_event_but_not_applied() -> None:
 
 
 def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(50), uptime="1m50s")
     driver.wait(5)
     driver.real_status("node1", "Follower", 7, 110, timestamp=stamp(5), uptime="1m55s")
@@ -46,7 +46,7 @@ def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
 
 
 def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     reported = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 100}
     driver.frame("node1", "status", reported, timestamp=stamp(50))
     driver.frame("node1", "status", reported | {"commit_index": 99}, timestamp=stamp(45))
@@ -60,7 +60,7 @@ def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None
 
 
 def test_server_clock_can_differ_after_a_reconnect() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
     driver.live("node1")
     driver.real_status("node1", "Leader", 6, 110, timestamp=stamp(5))
@@ -69,7 +69,7 @@ def test_server_clock_can_differ_after_a_reconnect() -> None:
 
 
 def test_sequence_numbers_have_priority_over_timestamps() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     reported = {"node_id": "node1", "state": "Leader", "term": 6}
     driver.frame("node1", "status", reported, timestamp=stamp(50), boot="b", seq=7)
     driver.frame("node1", "status", reported | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
@@ -78,7 +78,7 @@ def test_sequence_numbers_have_priority_over_timestamps() -> None:
 
 
 def test_stale_role_change_is_an_event_but_not_applied() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 5}
     events = driver.frame("node1", "state_change", change, timestamp=stamp(8))
@@ -97,7 +97,7 @@ def test_stale_role_change_is_an_event_but_not_applied() -> None:
     ],
 )
 def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: str) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=first, uptime="1m10s")
     driver.real_status("node1", "Leader", 6, 90, timestamp=second, uptime="1m10s")
     assert driver.commit_index == 100
@@ -106,7 +106,7 @@ def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: 
 
 @pytest.mark.parametrize("timestamp", [stamp(11), ""])
 def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
     driver.frame("node1", "state_change", change, timestamp=timestamp)
@@ -116,7 +116,7 @@ def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str
 
 @pytest.mark.parametrize(("seconds", "late"), [(2, 1), (3, 0)])
 def test_stale_status_arrives_within_half_a_period(seconds: int, late: int) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     driver.wait(seconds)
     driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower"}, timestamp=stamp(9))
@@ -124,7 +124,7 @@ def test_stale_status_arrives_within_half_a_period(seconds: int, late: int) -> N
 
 
 def test_role_change_is_applied_after_the_server_clock_was_set_back() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(59))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
     driver.frame("node1", "state_change", change, timestamp=stamp(0))
@@ -152,7 +152,7 @@ def test_duplicate_push_is_one_event() -> None:
 
 
 def test_duplicate_pushes_are_detected_up_to_a_limit() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     changes = [
         {"old_state": "", "new_state": role, "term": 2} for role in ("Candidate", "Leader") * MAX_REMEMBERED_PUSHES
     ]
@@ -175,7 +175,7 @@ def test_missed_statuses_are_estimated_only_for_go_gateways() -> None:
 
 @pytest.mark.parametrize("how", ["topic off", "another socket"])
 def test_statuses_that_were_not_due_are_not_missed(how: str) -> None:
-    driver = FoldDriver("gw:8443")
+    driver = ReducerDriver("gw:8443")
     driver.real_status("gw:8443", node="node9")
     if how == "topic off":
         for topics in (frozenset(Topic) - {Topic.STATUS}, frozenset(Topic)):
@@ -189,7 +189,7 @@ def test_statuses_that_were_not_due_are_not_missed(how: str) -> None:
 
 
 def test_message_counters_count_types_responses_and_inferred_events() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Follower", 5)
     driver.real_status("node1", "Candidate", 6)
     driver.frame("node1", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
@@ -221,7 +221,7 @@ def test_message_counters_count_types_responses_and_inferred_events() -> None:
 
 
 def test_only_pushable_events_count_as_inferred() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     concluded = []
     for state, term in (("Follower", 5), ("Candidate", 6), ("Follower", 6), ("Follower", 7)):
         driver.real_status("node1", state, term)
@@ -230,7 +230,7 @@ def test_only_pushable_events_count_as_inferred() -> None:
 
 
 def test_many_message_types_are_counted_as_other() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     for number in range(3 * MAX_MESSAGE_TYPES):
         driver.frame("node1", f"type-{number}", {})
     book = ledger(driver)
@@ -252,7 +252,7 @@ def test_missing_ticks_mean_a_suspended_monitor() -> None:
 
 
 def test_stale_rest_status_is_counted_but_not_applied() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
     driver.wait(1)
     late = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
@@ -266,7 +266,7 @@ def test_stale_rest_status_is_counted_but_not_applied() -> None:
 
 
 def test_rest_response_does_not_hide_a_stale_status() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 100, THREE))
     driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5))
@@ -275,7 +275,7 @@ def test_rest_response_does_not_hide_a_stale_status() -> None:
 
 
 def test_rest_status_of_the_same_second_is_applied() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
     assert driver.commit_index == 125
@@ -283,7 +283,7 @@ def test_rest_status_of_the_same_second_is_applied() -> None:
 
 
 def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, uptime="1m50s")
     driver.live("node1")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
@@ -292,7 +292,7 @@ def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
 
 
 def test_lower_uptime_while_polling_is_one_restart() -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
     reported = real_data("node1", "Follower", 3, 5, THREE)
     old = {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0}
@@ -310,7 +310,7 @@ def test_lower_uptime_while_polling_is_one_restart() -> None:
 
 @pytest.mark.parametrize("phase", [Phase.SYNCING, Phase.BACKOFF])
 def test_status_becomes_stale_in_every_phase(phase: Phase) -> None:
-    driver = FoldDriver()
+    driver = ReducerDriver()
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.phase("node1", phase)
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
@@ -319,13 +319,13 @@ def test_status_becomes_stale_in_every_phase(phase: Phase) -> None:
     assert driver.node("node1").is_stale
 
 
-def last_status(driver: FoldDriver) -> MemberStatus:
+def last_status(driver: ReducerDriver) -> MemberStatus:
     status = driver.observer("node1").report.status
     assert status is not None
     return status.value
 
 
-def ping(driver: FoldDriver, ahead_ns: int, rtt_ns: int, digits: int = 9) -> None:
+def ping(driver: ReducerDriver, ahead_ns: int, rtt_ns: int, digits: int = 9) -> None:
     """Ping a gateway whose clock is ahead, and which responds after half of the round trip."""
     driver.text("node1", '{"type":"ping"}', Kind.SENT)
     timestamp = format_timestamp(driver.now_ns + rtt_ns // 2 + ahead_ns, digits)
@@ -337,14 +337,14 @@ def ping(driver: FoldDriver, ahead_ns: int, rtt_ns: int, digits: int = 9) -> Non
     ("ahead_s", "digits", "shown_s"), [(0, 9, 0), (1, 9, 0), (60, 9, 58), (-60, 9, -58), (-60, 0, -57)]
 )
 def test_clock_offset_is_only_what_the_round_trip_cannot_explain(ahead_s: int, digits: int, shown_s: int) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     ping(driver, ahead_s * NS, 4 * NS, digits)
     assert driver.observer("node1").traffic.clock_offset_ns == shown_s * NS
 
 
 @pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 32), (-3_600, 0)])
 def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age_s: int) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     ping(driver, 60 * NS, 2 * NS)
     driver.real_status("node1", timestamp=format_timestamp(driver.now_ns + (60 - delay_s) * NS))
     after_ns = driver.now_ns - age_s * NS
@@ -360,7 +360,7 @@ def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age
     [("Follower", "node2", True), ("Follower", "", False), ("Follower", None, None), ("Candidate", "node2", False)],
 )
 def test_status_says_whether_the_node_has_a_leader(role: str, leader: str | None, has_leader: bool | None) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1", role, leader=leader)
     assert last_status(driver).has_leader is has_leader
     driver.real_status("node1")
@@ -368,7 +368,7 @@ def test_status_says_whether_the_node_has_a_leader(role: str, leader: str | None
 
 
 def test_contacts_of_a_leader_are_by_our_clock() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1", "Leader")
     peers = latency(
         peer("heard") | {"last_contact_unix": driver.now_ns // NS + 57},
@@ -392,7 +392,7 @@ def test_contacts_of_a_leader_are_by_our_clock() -> None:
 
 
 def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Follower", 5)
     change, *_others = driver.frame("node1", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})
     assert change.body == StateChange("Follower", "Leader", 0)
@@ -401,7 +401,7 @@ def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
 
 @pytest.mark.parametrize(("uptime_s", "is_restart"), [(2, True), (40, True), (70, False)])
 def test_restart_during_a_break_drops_the_statuses_of_the_old_process(uptime_s: int, is_restart: bool) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", uptime="10s")
     last_ns = driver.now_ns
     driver.wait(60)
@@ -415,7 +415,7 @@ def test_restart_during_a_break_drops_the_statuses_of_the_old_process(uptime_s: 
 
 
 def test_statuses_from_before_a_stop_are_dropped() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1")
     driver.frame("node1", "error", STOPPED)
     assert driver.observer("node1").report.stopped is not None
@@ -429,7 +429,7 @@ def test_statuses_from_before_a_stop_are_dropped() -> None:
     ("leader", "peers", "expected"), [(0, [2, 3], None), (-1, [2, 3], None), (0, [], None), (0, [0, 2], "0")]
 )
 def test_leader_0_means_none_unless_a_member_has_that_id(leader: int, peers: list[int], expected: str | None) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     listed = {"peers": peers} if peers else {}
     driver.frame("node1", "status", {"node_id": 1, "state": "Follower", "term": 3, "leader": leader} | listed)
     assert last_status(driver).leader == expected
@@ -437,13 +437,13 @@ def test_leader_0_means_none_unless_a_member_has_that_id(leader: int, peers: lis
 
 @pytest.mark.parametrize(("state", "expected"), [("Witness", "Witness"), ("UNKNOWN", ""), ("Follower", "")])
 def test_only_a_role_of_its_own_is_kept_as_the_server_wrote_it(state: str, expected: str) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.status("node1", state)
     assert driver.observer("node1").report.other_role == expected
 
 
 def test_leader_that_replicates_to_its_own_id_shares_it_with_another_member() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", peers=[{"id": node, "match_index": 100} for node in THREE[:2]])
     driver.wait(1)
     assert driver.state.health.headline == "Two processes claim the id node1"
@@ -459,7 +459,7 @@ def test_leader_that_replicates_to_its_own_id_shares_it_with_another_member() ->
     ],
 )
 def test_status_is_dated_by_the_last_fast_ping(later_ahead_s: float, later_rtt_s: float, age_s: float) -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     ping(driver, 60 * NS, round(0.8 * NS))
     ping(driver, round(later_ahead_s * NS), round(later_rtt_s * NS))
     driver.real_status("node1", timestamp=format_timestamp(driver.now_ns + 60 * NS))
@@ -467,7 +467,7 @@ def test_status_is_dated_by_the_last_fast_ping(later_ahead_s: float, later_rtt_s
 
 
 def test_server_clock_that_is_set_back_is_followed_on_a_slow_link() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     ping(driver, 60 * NS, 2 * NS)
     ping(driver, 0, 2 * NS)
     driver.real_status("node1", timestamp=format_timestamp(driver.now_ns))
@@ -475,7 +475,7 @@ def test_server_clock_that_is_set_back_is_followed_on_a_slow_link() -> None:
 
 
 def test_error_stands_for_a_status_only_if_it_is_newer_and_the_status_is_overdue() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
 
     def with_error() -> list[str]:
         return [node for node in THREE if driver.observer(node).has_error_for_status(driver.now_ns)]
@@ -513,7 +513,7 @@ def test_one_failing_peer_is_a_report_on_peers_but_reachable_alone_is_not() -> N
 def test_empty_leader_name_means_none_unless_another_node_leads_that_term(
     term: int, phase: Phase, *, has_leader: bool | None
 ) -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     driver.status("node2", "Leader", term, leader="node2")
     driver.phase("node2", phase)
     driver.status("node1", term=2, leader="")
@@ -521,14 +521,14 @@ def test_empty_leader_name_means_none_unless_another_node_leads_that_term(
 
 
 def test_missing_leader_name_means_none_if_another_follower_names_its_leader() -> None:
-    driver = FoldDriver(*THREE)
+    driver = ReducerDriver(*THREE)
     driver.beat("node2", but=("node1",))
     driver.status("node1", leader=None)
     assert last_status(driver).has_leader is False
 
 
 def test_late_pong_of_a_server_whose_clock_is_ahead_shows_how_long_its_own_ping_took() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     ping(driver, 60 * NS, 0)
     answered = format_timestamp(driver.now_ns + 60 * NS)
     for _ping in range(2):
@@ -540,7 +540,7 @@ def test_late_pong_of_a_server_whose_clock_is_ahead_shows_how_long_its_own_ping_
 
 
 def test_rest_status_with_an_invalid_field_is_shown_as_partly_skipped() -> None:
-    driver = FoldDriver("node1")
+    driver = ReducerDriver("node1")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 2, 100, THREE) | {"indices": "none"})
     assert driver.state.term == 2
     assert driver.observer("node1").skipped == "a part"

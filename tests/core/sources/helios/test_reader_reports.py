@@ -5,16 +5,16 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.core.model.member_report import KEPT_COUNTS, Contact, MemberReport, RequestCounts, Restart, Sourced
 from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
-from helios_desktop.core.model.report import KEPT_COUNTS, Contact, MemberReport, RequestCounts, Restart, Sourced
-from helios_desktop.core.sources.helios.reader import Memory, read
+from helios_desktop.core.sources.helios.reader import ReaderState, read
 from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE
-from helios_desktop.core.sources.reader import Reading
+from helios_desktop.core.sources.reader import ParseResult
 from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import Stats
 from helios_protocol.subscription import PING_FRAME
 from helios_protocol.timestamps import NS, format_timestamp
-from tests.support.fold_driver import latency, peer
+from tests.support.reducer_driver import latency, peer
 
 Message = dict[str, Any]
 
@@ -23,19 +23,19 @@ class Node:
     """Reads the messages about one node. Times are seconds since the epoch."""
 
     def __init__(self) -> None:
-        self.memory = Memory(is_live=True)
+        self.memory = ReaderState(is_live=True)
         self.report = MemberReport()
         self.epoch = 1
-        self.others: list[Memory] = []
+        self.others: list[ReaderState] = []
 
-    def see(self, observation: Observation) -> Reading[Memory]:
+    def see(self, observation: Observation) -> ParseResult[ReaderState]:
         """Read one observation."""
         reading = read(self.memory, self.report, observation, self.others)
         self.memory = reading.memory
         self.report = reading.report
         return reading
 
-    def receive(self, second: float, sent: Message, **envelope: object) -> Reading[Memory]:
+    def receive(self, second: float, sent: Message, **envelope: object) -> ParseResult[ReaderState]:
         """Read a message, with more fields in its envelope."""
         return self.see(Observation("gateway", self.epoch, int(second * NS), Kind.FRAME, json.dumps(sent | envelope)))
 
@@ -249,7 +249,7 @@ def test_new_simulation_is_not_resumed_and_is_reported_once(
     boot: str, ended_elsewhere: str | None, has_ended: bool
 ) -> None:
     node = Node()
-    node.others = [Memory(), Memory(ended_boot=ended_elsewhere)]
+    node.others = [ReaderState(), ReaderState(ended_boot=ended_elsewhere)]
     node.receive(100, uptime(5), boot="old", seq=7)
     node.reconnect(101)
     reading = node.receive(102, status(), boot=boot, seq=8, prev=7, simulated=True)

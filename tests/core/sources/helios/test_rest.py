@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.sources.helios.rest import token_expiry_s
-from helios_protocol.endpoints import LoginAnswer, LoginRequest, RefreshRequest
+from helios_protocol.endpoints import LoginRequest, LoginResponse, RefreshRequest
 from helios_protocol.json_codec import decode_as, encode
 
 KEY = "k" * 32
@@ -32,13 +32,13 @@ def test_no_token_raises(text: str) -> None:
 def test_login_responses_of_both_gateways_are_decoded() -> None:
     real = '{"token":"393d","user_id":"108a"}\n'
     ours = '{"token":"a.b.c","expires_in":900,"refresh_token":"r"}'
-    assert decode_as(LoginAnswer, real) == LoginAnswer("393d", user_id="108a")
-    assert decode_as(LoginAnswer, ours) == LoginAnswer("a.b.c", 900, "r")
+    assert decode_as(LoginResponse, real) == LoginResponse("393d", user_id="108a")
+    assert decode_as(LoginResponse, ours) == LoginResponse("a.b.c", 900, "r")
 
 
 def test_repr_contains_no_secret() -> None:
     shown = repr(
-        [LoginRequest("admin", "s3cret"), RefreshRequest("s3cret"), LoginAnswer("s3cret", 900, "s3cret", "admin")]
+        [LoginRequest("admin", "s3cret"), RefreshRequest("s3cret"), LoginResponse("s3cret", 900, "s3cret", "admin")]
     )
     assert "s3cret" not in shown
     assert b"s3cret" in encode(LoginRequest("admin", "s3cret"))

@@ -10,7 +10,7 @@ from aiohttp import web
 from helios_desktop.core.model.observation import Cause, Diagnosis, Kind, Phase
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError, Failure, explain
-from helios_protocol.endpoints import LoginAnswer
+from helios_protocol.endpoints import LoginResponse
 from helios_protocol.timestamps import NS
 from tests.core.sources.helios.small_gateway import (
     PONG,
@@ -80,14 +80,14 @@ async def test_password_is_tried_at_one_gateway_of_a_cluster_until_one_accepts_i
     credentials = Credentials("ada", "hunter2")
     sent = list[str]()
 
-    async def send(gateway: str) -> LoginAnswer:
+    async def send(gateway: str) -> LoginResponse:
         sent.append(gateway)
         await asyncio.sleep(0)
         if gateway == "proxy":
             raise CallError(Failure(Cause.BAD_CREDENTIALS, "", diagnosis=Diagnosis.WEB_PAGE))
         if cause := {"strict": Cause.BAD_CREDENTIALS, "down": Cause.REFUSED}.get(gateway):
             raise CallError(Failure(cause, ""))
-        return LoginAnswer("token")
+        return LoginResponse("token")
 
     async def log_in(gateway: str, cluster: str = "prod") -> None:
         with suppress(CallError):

@@ -12,7 +12,7 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
 from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.client import GatewayClient
-from helios_desktop.core.sources.helios.connection_io import StartRead
+from helios_desktop.core.sources.helios.effects import StartRead
 from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.helios.timers import MIN_INTERVAL_S, PollScheduler
 from helios_desktop.core.sources.net.credentials import Credentials

@@ -21,7 +21,7 @@ from tests.core.sources.helios.small_gateway import (
     served,
     watched,
 )
-from tests.support.guide_server import PASSWORD, USERNAME, guide_server
+from tests.support.spec_server import PASSWORD, USERNAME, spec_server
 
 LOGIN = Credentials(USERNAME, PASSWORD)
 
@@ -36,7 +36,7 @@ async def pass_time(watcher: SessionWatcher, session: HeliosSession, seconds: in
 
 @pytest.mark.slow
 async def test_each_message_arrives_once_while_tokens_are_renewed() -> None:
-    async with guide_server() as server:
+    async with spec_server() as server:
         server.expires_s = time.time() + 40
         async with watched(parse_address(server.url), credentials=LOGIN) as (watcher, session):
             await watcher.until_phase(Phase.LIVE)
@@ -111,7 +111,7 @@ async def test_old_socket_stays_if_the_new_one_is_closed_without_a_message() -> 
 
 
 async def test_socket_of_an_opaque_token_is_kept() -> None:
-    async with guide_server() as server, watched(parse_address(server.url), credentials=LOGIN) as (watcher, session):
+    async with spec_server() as server, watched(parse_address(server.url), credentials=LOGIN) as (watcher, session):
         await watcher.until_phase(Phase.LIVE)
         await pass_time(watcher, session, 1_000)
         assert len(server.tokens) > 1

@@ -18,7 +18,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
 from helios_protocol.endpoints import RECORDING_PATH
-from helios_system.portable import IS_WINDOWS
+from helios_system.compat import IS_WINDOWS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.support.proxy import proxied
 from tests.support.systems import posix_files, variables_with_case

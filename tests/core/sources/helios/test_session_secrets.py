@@ -11,7 +11,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import Status
 from tests.core.sources.helios.small_gateway import SessionWatcher, SmallGateway, hold_politely, served, watched
-from tests.support.guide_server import message_text
+from tests.support.spec_server import message_text
 
 
 async def observe(password: str, *frames: str, close_reason: str = "") -> SessionWatcher:

@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
+from helios_desktop.core.sources.helios.effects import CancelRead, StartRead
 from helios_desktop.core.sources.helios.timers import (
     FIRST_LIMIT_PAUSE_S,
     MAX_LIMIT_PAUSE_S,

@@ -21,7 +21,7 @@ from tests.support.go_gateway.beliefs import as_go_gateway
 
 def running_cluster(*, settings: RaftSettings | None = None) -> tuple[Simulation, str, str]:
     """Return a calm cluster that has run for ten seconds, its leader, and a follower."""
-    simulation = Simulation(seed=2, is_calm=True, settings=settings)
+    simulation = Simulation(seed=2, is_stable=True, settings=settings)
     simulation.advance(10.0)
     leader = leader_of(simulation)
     return simulation, leader, next(node for node in simulation.members() if node != leader)

@@ -63,12 +63,12 @@ def test_chaos_works_with_any_number_of_nodes(nodes: int) -> None:
 @pytest.mark.slow
 def test_calm_simulation_has_only_load_and_snapshots() -> None:
     for seed in range(3):
-        simulation = Simulation(seed=seed, is_calm=True)
+        simulation = Simulation(seed=seed, is_stable=True)
         assert {type(event) for event in simulation.advance(300.0)} == {SnapshotTaken, MetricsChanged}
 
 
 def test_load_varies_over_time() -> None:
-    simulation = Simulation(seed=5, is_calm=True)
+    simulation = Simulation(seed=5, is_stable=True)
     committed = []
     for _ in range(30):
         before = simulation.view("node1").commit_index

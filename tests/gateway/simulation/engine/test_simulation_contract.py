@@ -14,7 +14,7 @@ from helios_gateway.simulation.engine.faults import (
     FaultError,
     Freeze,
     Heal,
-    Lose,
+    PacketLoss,
     Partition,
     Pause,
     Remove,
@@ -49,7 +49,7 @@ SCENARIO: list[tuple[float, ClusterFault]] = [
     (2.0, Start("node1")),
     (1.0, Partition(("node2",), one_way=True)),
     (5.0, Slow(40.0)),
-    (2.0, Lose(0.1, "node3")),
+    (2.0, PacketLoss(0.1, "node3")),
     (5.0, Heal()),
     (40.0, Remove("node4")),
     (30.0, Transfer()),
@@ -108,7 +108,7 @@ def test_new_simulation_has_a_leader_and_consistent_uptime() -> None:
 
 
 def test_only_the_leader_reports_match_and_next_index() -> None:
-    simulation = Simulation(seed=2, is_calm=True)
+    simulation = Simulation(seed=2, is_stable=True)
     simulation.advance(10.0)
     leader = simulation.view(leader_of(simulation))
     for peer in leader.peers:
@@ -122,7 +122,7 @@ def test_only_the_leader_reports_match_and_next_index() -> None:
 
 
 def test_latency_increases_on_a_slow_link() -> None:
-    simulation = Simulation(seed=2, is_calm=True)
+    simulation = Simulation(seed=2, is_stable=True)
     simulation.advance(30.0)
     leader = leader_of(simulation)
     slow, other = simulation.view(leader).latency
@@ -138,7 +138,7 @@ def test_latency_increases_on_a_slow_link() -> None:
 
 
 def test_stopped_peer_is_unreachable_after_three_errors_until_it_replies() -> None:
-    simulation = Simulation(seed=2, is_calm=True)
+    simulation = Simulation(seed=2, is_stable=True)
     simulation.advance(5.0)
     leader = leader_of(simulation)
     peer = next(iter(simulation.view(leader).latency))
@@ -159,7 +159,7 @@ def test_stopped_peer_is_unreachable_after_three_errors_until_it_replies() -> No
 
 
 def test_restart_keeps_the_log_and_is_recorded_in_the_uptime() -> None:
-    simulation = Simulation(seed=9, is_calm=True)
+    simulation = Simulation(seed=9, is_stable=True)
     simulation.advance(5.0)
     leader = leader_of(simulation)
     before = simulation.view(leader)
@@ -185,7 +185,7 @@ def test_restart_keeps_the_log_and_is_recorded_in_the_uptime() -> None:
 
 
 def test_added_node_gets_the_log_and_every_node_reports_the_peer_change() -> None:
-    simulation = Simulation(seed=9, is_calm=True)
+    simulation = Simulation(seed=9, is_stable=True)
     simulation.advance(60.0)
     (started,) = simulation.apply(Add())
     assert started == Started(simulation.now_s, "node4")
@@ -205,7 +205,7 @@ def test_added_node_gets_the_log_and_every_node_reports_the_peer_change() -> Non
 
 
 def test_snapshot_transfer_takes_time_according_to_its_size() -> None:
-    simulation = Simulation(seed=9, is_calm=True, network_profile=NetworkProfile(bytes_per_s=100_000.0))
+    simulation = Simulation(seed=9, is_stable=True, network_profile=NetworkProfile(bytes_per_s=100_000.0))
     simulation.advance(60.0)
     added_s = simulation.now_s
     simulation.apply(Add("node4"))
@@ -217,7 +217,7 @@ def test_snapshot_transfer_takes_time_according_to_its_size() -> None:
 
 
 def test_removal_without_quorum_completes_when_there_is_a_quorum() -> None:
-    simulation = Simulation(seed=9, is_calm=True)
+    simulation = Simulation(seed=9, is_stable=True)
     leader = leader_of(simulation)
     others = [node for node in simulation.members() if node != leader]
     for node in others:
@@ -231,7 +231,7 @@ def test_removal_without_quorum_completes_when_there_is_a_quorum() -> None:
 
 
 def test_leadership_is_transferred_to_the_requested_node() -> None:
-    simulation = Simulation(seed=9, is_calm=True)
+    simulation = Simulation(seed=9, is_stable=True)
     old = leader_of(simulation)
     target = next(node for node in simulation.members() if node != old)
     simulation.apply(Transfer(target))
@@ -245,7 +245,7 @@ def test_leadership_is_transferred_to_the_requested_node() -> None:
 
 
 def test_snapshot_duration_depends_on_its_size() -> None:
-    simulation = Simulation(seed=9, is_calm=True)
+    simulation = Simulation(seed=9, is_stable=True)
     simulation.advance(8.0)
     assert simulation.apply(TakeSnapshot("node2")) == []
     (taken,) = [event for event in simulation.advance(1.0) if isinstance(event, SnapshotTaken)]
@@ -266,7 +266,7 @@ def test_snapshot_is_recorded_even_if_no_entry_is_compacted() -> None:
 
 
 def test_metrics_describe_the_client_requests() -> None:
-    simulation = Simulation(seed=9, is_calm=True)
+    simulation = Simulation(seed=9, is_stable=True)
     simulation.advance(20.0)
     metrics = simulation.view("node1").metrics
     assert {name: metric.type for name, metric in metrics.items()} == {
@@ -307,9 +307,9 @@ INVALID: list[tuple[ClusterFault, str]] = [
     (SlowDisk("node8", 5.0), "node"),
     (Freeze("node8"), "node"),
     (Thaw("node1"), "node"),
-    (Lose(1.01), "loss"),
-    (Lose(math.nan), "loss"),
-    (Lose(0.5, "node8"), "node"),
+    (PacketLoss(1.01), "loss"),
+    (PacketLoss(math.nan), "loss"),
+    (PacketLoss(0.5, "node8"), "node"),
 ]
 
 
@@ -348,7 +348,7 @@ def rejection(*faults: ClusterFault) -> Callable[[Simulation], str]:
     ],
 )
 def test_impossible_fault_is_rejected_with_its_reason(run: Callable[[Simulation], str], reason: str) -> None:
-    assert reason in run(Simulation(seed=1, is_calm=True))
+    assert reason in run(Simulation(seed=1, is_stable=True))
 
 
 @pytest.mark.parametrize(
@@ -382,7 +382,7 @@ def test_speed_or_step_out_of_range_is_rejected(fault: Fault, field: str) -> Non
         ('{"fault":"partition","nodes":["node1"],"one_way":true}', Partition(("node1",), one_way=True)),
         ('{"fault":"heal"}', Heal()),
         ('{"fault":"slow","delay_ms":20}', Slow(20.0)),
-        ('{"fault":"lose","loss":0.5,"node":"node1"}', Lose(0.5, "node1")),
+        ('{"fault":"lose","loss":0.5,"node":"node1"}', PacketLoss(0.5, "node1")),
         ('{"fault":"speed","factor":50}', Speed(50.0)),
         ('{"fault":"pause"}', Pause()),
         ('{"fault":"resume"}', Resume()),

@@ -57,7 +57,7 @@ def play(text: str) -> str:
         try:
             if words[:2] == ["cluster", "of"]:
                 _, _, nodes, _, seed = words
-                player = _Player(Simulation(seed=int(seed), nodes=int(nodes), is_calm=True))
+                player = _Player(Simulation(seed=int(seed), nodes=int(nodes), is_stable=True))
             elif player is None:
                 raise TranscriptError(f"line {number}: the first command must create a cluster: {line}")
             else:

@@ -9,8 +9,8 @@ import pytest
 from nats.aio.client import Client, ErrorCallback
 
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.service.recorder.nats.access import NatsAccess
 from helios_desktop.service.recorder.nats.client import NatsClient, NatsConnection
+from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_system.tasks import in_background
 from tests.support.waiting import until
 
@@ -32,7 +32,7 @@ async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
     # The name says that it is this machine. What counts is where the connection leads.
     monkeypatch.setattr(Address, "is_loopback", property(lambda address: is_local or address.host == "localhost"))
     async with await asyncio.start_server(greet, "127.0.0.1") as server:
-        access = NatsAccess((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
+        access = NatsConfig((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
         connection = NatsConnection(access, allows_plain_text=is_allowed)
         async with in_background(connection.open(), "connecting"):
             assert (b"s3cret" in await received.get()) is (is_local or is_allowed)
@@ -52,7 +52,7 @@ async def test_client_reconnects_after_an_error_of_the_server() -> None:
             await reader.read()
 
     async with await asyncio.start_server(greet, "127.0.0.1") as server:
-        access = NatsAccess((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
+        access = NatsConfig((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
         connection = NatsConnection(access, allows_plain_text=False)
         await connection.open()
         async with asyncio.timeout(60):
@@ -72,7 +72,7 @@ async def test_gateway_ends_although_a_failed_attempt_to_connect_forgot_its_canc
             await error_cb(ConnectionRefusedError())
 
     monkeypatch.setattr(Client, "connect", connect)
-    connecting = asyncio.create_task(NatsConnection(NatsAccess(()), allows_plain_text=False).open())
+    connecting = asyncio.create_task(NatsConnection(NatsConfig(()), allows_plain_text=False).open())
     await asyncio.sleep(0)
     connecting.cancel()
     await asyncio.wait({connecting})
@@ -89,7 +89,7 @@ async def test_client_reconnects_after_a_server_that_does_not_read_and_a_bad_gre
 
     async with AsyncExitStack() as stack:
         server = await stack.enter_async_context(await asyncio.start_server(greet, "127.0.0.1"))
-        access = NatsAccess((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
+        access = NatsConfig((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
         connection = NatsConnection(access, allows_plain_text=False)
         await connection.open()
         await connection.client.publish("upload", bytes(16_000_000))

@@ -2,8 +2,8 @@
 
 import pytest
 
+from helios_desktop.service.recorder.nats.assignment import Presence, WatchQuality
 from helios_desktop.service.recorder.nats.coordinator import Peers
-from helios_desktop.service.recorder.nats.division import Presence, WatchQuality
 from helios_desktop.service.recorder.nats.storage import pack
 
 pytestmark = pytest.mark.slow

@@ -7,8 +7,8 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.incidents.rows import incident_rows
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.compression import compress, decompress
@@ -33,7 +33,7 @@ def watched() -> list[tuple[ClusterState, Overview]]:
     events = list[Event]()
     moments = []
     for observation in read_run(RECORDINGS / f"power-off-two{SUFFIX}").product:
-        state, new = fold(state, observation)
+        state, new = apply_observation(state, observation)
         events += new
         if any(event.type == "outage" for event in new):
             moments.append((state, Overview("orders", "", incident_rows(events))))

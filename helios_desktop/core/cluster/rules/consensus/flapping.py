@@ -6,18 +6,18 @@ from itertools import pairwise
 
 from helios_desktop.core.cluster.health.leader import find_elections
 from helios_desktop.core.cluster.health.members import KEPT_CHANGES_NS
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues, unknown_members
 from helios_desktop.core.cluster.rules.lost_members import SETTLED_NS, changes, is_closed
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.cluster.state import LeadershipSpan
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.series_limits import FLAPPING_ELECTIONS, FLAPPING_NS
+from helios_desktop.core.model.text_utils import members_text
+from helios_desktop.core.model.thresholds import FLAPPING_ELECTIONS, FLAPPING_NS
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     earlier = facts.recent(cause="flapping")
     window_ns = facts.now_ns - FLAPPING_NS
     since_ns = window_ns if earlier is None else min(window_ns, earlier.since_ns - 1)
@@ -51,7 +51,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     )
 
 
-def _unexplained_times_ns(facts: Facts, elections: list[LeadershipSpan]) -> list[int]:
+def _unexplained_times_ns(facts: RuleContext, elections: list[LeadershipSpan]) -> list[int]:
     """Return the times of the elections that no stop or restart is known to explain, oldest first."""
     # What explains an election is forgotten after a while, so the earlier ones of a bad night are only counted.
     kept_ns = facts.now_ns - KEPT_CHANGES_NS
@@ -66,13 +66,13 @@ def _unexplained_times_ns(facts: Facts, elections: list[LeadershipSpan]) -> list
     return times_ns
 
 
-def _is_partitioned(facts: Facts, at_ns: int) -> bool:
+def _is_partitioned(facts: RuleContext, at_ns: int) -> bool:
     """Return whether a partition explains an election: a member without a leader keeps raising the term."""
     partitions = (span for span in facts.state.recent_findings if span.cause == "partitioned" and not span.is_probable)
     return any(span.since_ns <= at_ns <= span.last_ns + SETTLED_NS for span in partitions)
 
 
-def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+def _has_stopped(facts: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the old leader was stopped around that election. It can hand over just before it ends."""
     observer = facts.evidence.observers.get(old.leader)
     if old.leader not in facts.members:
@@ -84,7 +84,7 @@ def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool
     return any(change.after_ns < new.since_ns + SETTLED_NS for change in restarts)
 
 
-def _lacked_quorum(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+def _lacked_quorum(facts: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the old leader lost its quorum because followers were restarted."""
     restarts = changes(facts, "restarted", facts.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
     restarted = {change.node for change in restarts if change.after_ns < new.since_ns}

@@ -7,16 +7,16 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.health.leader import find_elections
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.text_utils import as_sentence
 from helios_protocol.timestamps import NS
 
 _RECENT_NS: Final = 7 * NS  # our choice: the pause of the writes begins seconds before the election
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     elections = find_elections(facts.state, facts.now_ns - _RECENT_NS)
     predecessors = []
     if elections:

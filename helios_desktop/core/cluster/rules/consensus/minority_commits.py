@@ -5,13 +5,13 @@ The Go server of Helios does that with half of an even number of members.
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, Variant
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     evidence = facts.evidence
     for leader in filter(evidence.commits_without_majority, evidence.valid_observers):
         lost = sum(

@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.text_utils import plural
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.writes.writes is Writes.STOPPED and facts.leadership.exists is False:
         evidence = facts.evidence
         left = sum(not facts.members[node].is_lost for node in evidence.voters)

@@ -5,16 +5,16 @@ Both look the same from here, so this is critical, but does not say that writes 
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import unchanged_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import members_text
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.text_utils import members_text
+from helios_protocol.sorting import sorted_names
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.writes.is_blocked_here:
         yield Finding(
             nodes=tuple(sorted_names(facts.writes.blocked)),
@@ -26,7 +26,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         )
 
 
-def _writes_text(facts: Facts) -> str:
+def _writes_text(facts: RuleContext) -> str:
     others = sorted_names(facts.evidence.voters - facts.writes.blocked.keys())
     if len(others) < 2 or facts.evidence.valid_observers.keys() & others:
         return facts.writes.text
@@ -34,7 +34,7 @@ def _writes_text(facts: Facts) -> str:
     return f"Writes are stopped, {doubt}."
 
 
-def _detail(facts: Facts) -> str:
+def _detail(facts: RuleContext) -> str:
     """Return the words after “node1 has”. A member that reports that it leads does not lack a leader."""
     evidence = facts.evidence
     claimants = [node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)]

@@ -8,20 +8,20 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.health.commits import was_busy_at
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import unchanged_index_clues
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Certainty
-from helios_protocol.names import sorted_names
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _IDLE_NS: Final = 12 * NS
 """In an idle cluster, the finding is critical after this time. An alert waits for three more ticks."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if not facts.writes.is_probably_stopped:
         return
 

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.data.commit_regressed import find_regressions
-from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     evidence = facts.evidence
     leader = facts.leadership.leader or ""
     if not evidence.capabilities.restarts_log or facts.writes.writes is Writes.WORKING:

@@ -4,13 +4,13 @@ from collections.abc import Iterator
 from itertools import combinations
 
 from helios_desktop.core.cluster.health.leader import settled_since_ns
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Procedure, Rule, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.report import MemberReport, Role
+from helios_desktop.core.model.member_report import MemberReport, Role
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     leaders = {
         node: observer.report
         for node, observer in sorted(facts.evidence.valid_observers.items())
@@ -45,7 +45,7 @@ def _voters(report: MemberReport) -> set[str]:
     return {member.id for member in report.members.value if not member.is_learner}
 
 
-def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
+def _has_majority(facts: RuleContext, leader: str, since_ns: int) -> bool:
     """Return whether a majority of a leader's own list has followed it since then. A cut-off leader has none."""
     report = facts.evidence.valid_observers[leader].report
     commit_indices = {status.commit_index for status in report.statuses if status.after_ns > since_ns}

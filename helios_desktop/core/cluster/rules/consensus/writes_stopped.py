@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health, Writes
-from helios_desktop.core.model.sentences import members_text
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.text_utils import members_text
+from helios_protocol.sorting import sorted_names
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     verdict = facts.writes
     if verdict.writes is not Writes.STOPPED or facts.leadership.exists is False:
         return

@@ -2,14 +2,14 @@
 
 from collections.abc import Callable, Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import FindingSpan
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     observers = facts.evidence.valid_observers
     snapshots = (observer.report.snapshot.value for observer in observers.values() if observer.report.snapshot)
     may_have_snapshot = facts.leadership.leader not in observers or any(snapshot.index for snapshot in snapshots)
@@ -18,12 +18,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
         yield from find_regressions(facts, lambda node: facts.recent(node, "commit_regressed"))
 
 
-def find_regressions(facts: Facts, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:
+def find_regressions(facts: RuleContext, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:
     """Yield a finding for each member whose commit index is below an earlier one of the same process.
 
     Args:
         facts: The present reports.
-        last_finding: Takes a member id, and returns the span of its previous finding, or None, as `Facts.recent` does.
+        last_finding: Takes a member id, and returns the span of its previous finding, or None, as `RuleContext.recent` does.
             The span's `value` supplies the highest commit index after the status that showed it has been dropped.
     """
     for node, observer in facts.evidence.valid_observers.items():

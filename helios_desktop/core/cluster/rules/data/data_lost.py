@@ -2,12 +2,12 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.health import Finding, Health
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     confirmed = [loss for loss in facts.state.data_losses if loss.value.is_confirmed]
     cluster_losses = [loss for loss in confirmed if not loss.value.node]
     member_losses = [loss for loss in confirmed if loss.value.node in facts.members]

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, takes_part
 from helios_desktop.core.cluster.rules.statuses import unchanged
 from helios_desktop.core.model.formatting import count_text
@@ -14,7 +14,7 @@ _STUCK_NS: Final = 9 * NS // 2
 """We chose five polling periods of one second, which can be a little short."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid_observers.items():
         report = observer.report
         status = facts.evidence.status(node)
@@ -32,7 +32,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             )
 
 
-def _reports_status(facts: Facts, node: str) -> bool:
+def _reports_status(facts: RuleContext, node: str) -> bool:
     return takes_part(facts, node) and facts.evidence.status(node) is not None
 
 

@@ -2,15 +2,15 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Writes
 from helios_desktop.core.model.incident import FAILED_CLUE, Clue
-from helios_desktop.core.model.sentences import members_text
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.text_utils import members_text
+from helios_protocol.sorting import sorted_names
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.writes.writes is Writes.SLOW:
         nodes = tuple(sorted_names(facts.writes.troubled))
         text = f"The writes of clients wait or fail on {members_text(nodes)}."

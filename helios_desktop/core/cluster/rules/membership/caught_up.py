@@ -4,17 +4,17 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Scope, Step, takes_part
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
 
 CAUGHT_UP_NS: Final = 60 * NS
 """A promotion is suggested after this time. We chose to wait, since many tools promote a learner by themselves."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid_observers.items():
         role = observer.report.role
         known = facts.state.nodes.get(node)

@@ -3,13 +3,13 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.cluster.state import NOT_CONNECTED
 from helios_desktop.core.model.health import Finding
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     nodes = set(facts.evidence.duplicates)
     # Both can be followers for a while, which looks like one member with two addresses.
     observers = facts.state.observers.values()

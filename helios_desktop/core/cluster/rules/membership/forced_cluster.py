@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     text = f"No quorum agreed to the new list. Writes that only the dropped {facts.state.noun}s had are lost."
     for change in facts.state.changes:
         if change.kind == "dropped" and change.node in facts.members:

@@ -4,19 +4,19 @@ from collections.abc import Iterator
 from itertools import combinations
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.report import ListedMember
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.member_report import ListedMember
+from helios_desktop.core.model.text_utils import members_text
 from helios_protocol.timestamps import NS
 
 _GRACE_NS: Final = 6 * NS
 """We chose this because a member list can be requested less often than the status."""
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.recent(cause="split_brain") is not None:
         return  # that says it already
     observers = facts.evidence.valid_observers

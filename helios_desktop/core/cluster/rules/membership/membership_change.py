@@ -4,23 +4,23 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, groupby
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
 from helios_desktop.core.cluster.rules.rule import Rule, Step, ToolQuery
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import members_text
-from helios_desktop.core.model.series_limits import CHANGE_PAUSE_NS, PLANNED_NS
-from helios_protocol.names import sorted_names
+from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.text_utils import members_text
+from helios_desktop.core.model.thresholds import CHANGE_PAUSE_NS, PLANNED_NS
+from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _MAX_PHRASES: Final = 4
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     waiting = [change for change in changes(facts, "added", PLANNED_NS) if is_awaited(facts, change.node)]
     recent = [*waiting, *changes(facts, "added", CHANGE_PAUSE_NS), *changes(facts, "removed", CHANGE_PAUSE_NS)]
     if not recent:
@@ -54,7 +54,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     yield Finding(text=text, level=level, since_ns=since_ns, lingers_ns=lingers_ns, detail=detail, clues=tuple(clues))
 
 
-def _changes_text(facts: Facts, member_changes: Iterable[MemberChange], since_ns: int) -> str:
+def _changes_text(facts: RuleContext, member_changes: Iterable[MemberChange], since_ns: int) -> str:
     """Return the last changes in the order of time, such as `n1 removed, n4 added as a learner`."""
     phrases = []
     oldest_first = sorted(member_changes, key=lambda change: change.at_ns)
@@ -70,7 +70,7 @@ def _changes_text(facts: Facts, member_changes: Iterable[MemberChange], since_ns
     return ", ".join(phrases)
 
 
-def _mark(facts: Facts, change: MemberChange, number: int) -> Clue:
+def _mark(facts: RuleContext, change: MemberChange, number: int) -> Clue:
     """Return the mark of a change. A new member has its name only once it has started, and then replaces the mark."""
     member = facts.state.members.get(change.node)
     return Clue(
@@ -81,7 +81,7 @@ def _mark(facts: Facts, change: MemberChange, number: int) -> Clue:
     )
 
 
-def _was_learner(facts: Facts, node: str, since_ns: int) -> bool:
+def _was_learner(facts: RuleContext, node: str, since_ns: int) -> bool:
     spans = facts.state.role_spans.get(node, ())
     return any(span.role is Role.LEARNER and span.since_ns >= since_ns - CHANGE_PAUSE_NS for span in spans)
 

@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step, ToolQuery
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.series_limits import PLANNED_NS
+from helios_desktop.core.model.thresholds import PLANNED_NS
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, listed in facts.state.members.items():
         if is_awaited(facts, node) and not changes(facts, "added", PLANNED_NS, node):
             text = f"{node} is in the member list, but has never responded."

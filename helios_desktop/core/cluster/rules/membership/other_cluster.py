@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, ToolQuery
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.text_utils import members_text
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     others = {
         name: observer.other_cluster
         for name, observer in facts.state.observers.items()

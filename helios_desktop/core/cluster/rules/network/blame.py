@@ -4,11 +4,11 @@ from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.model.health import Finding
 
 
-def blame(facts: Facts, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]) -> Iterator[Finding]:
+def blame(facts: RuleContext, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]) -> Iterator[Finding]:
     """Yield the findings about the leader's bad links, with `nodes` set to the member at fault.
 
     The follower is blamed if another link works; otherwise the leader, if several links are bad. A single bad link

@@ -2,8 +2,8 @@
 
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.cluster.rules.context import RuleContext
+from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 DROPOUTS_NS: Final = 20 * NS
@@ -11,7 +11,7 @@ DROPOUTS_NS: Final = 20 * NS
 _MAX_SPANS: Final = 40  # two changes per second
 
 
-def dropouts_ns(facts: Facts, node: str) -> list[EpochNs]:
+def dropouts_ns(facts: RuleContext, node: str) -> list[EpochNs]:
     """Return the times at which a follower became a candidate, only to follow the leader again; oldest first.
 
     Only the last `DROPOUTS_NS` under the current leader count. The result is empty if no leader is known.

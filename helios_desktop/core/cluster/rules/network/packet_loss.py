@@ -6,7 +6,7 @@ Some of the leader's requests keep failing. Or one follower loses its leader for
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.health.round_trips import LASTS_NS, failed_share, find_intervals, lossy_intervals
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, takes_part
@@ -14,13 +14,13 @@ from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     if (leader := facts.leadership.leader) is not None:
         yield from _failing_requests(facts, leader)
         yield from _repeated_dropouts(facts, leader)
 
 
-def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
+def _failing_requests(facts: RuleContext, leader: str) -> Iterator[Finding]:
     bad = {}
     is_good = {}
     for peer, intervals in find_intervals(facts.evidence, leader, facts.members).items():
@@ -38,7 +38,7 @@ def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
     return blame(facts, "packet_loss", bad, is_good)
 
 
-def _repeated_dropouts(facts: Facts, leader: str) -> Iterator[Finding]:
+def _repeated_dropouts(facts: RuleContext, leader: str) -> Iterator[Finding]:
     found = {node: dropouts_ns(facts, node) for node in facts.evidence.valid_observers if node != leader}
     if not any(takes_part(facts, node) and not times_ns for node, times_ns in found.items()):
         return  # the leader itself may stall

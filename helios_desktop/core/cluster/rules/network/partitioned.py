@@ -2,18 +2,18 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import in_hindsight, loss, lost_members
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding, Reachability
-from helios_desktop.core.model.incident import CALM_NS
+from helios_desktop.core.model.incident import STABLE_NS
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for member in lost_members(facts, Reachability.PARTITIONED):
         text = f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
-        is_lossy = dropouts_ns(facts, member.id) or facts.recent(member.id, "packet_loss", CALM_NS)
+        is_lossy = dropouts_ns(facts, member.id) or facts.recent(member.id, "packet_loss", STABLE_NS)
         # If only its commit index shows the loss, its disk may hang instead.
         leader = facts.leadership.leader
         evidence = facts.evidence

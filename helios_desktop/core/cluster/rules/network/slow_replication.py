@@ -10,7 +10,7 @@ from statistics import median
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.round_trips import find_intervals, is_fast, slow_intervals
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_round_trips
 from helios_desktop.core.model.formatting import latency_text, two_digits
@@ -34,7 +34,7 @@ def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: 
     return Finding(text=text, evidence=evidence, since_ns=since_ns, detail=f"round trips of {took}", value=ms)
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     leader = facts.leadership.leader or ""
     links = find_intervals(facts.evidence, leader, facts.members)
     bad = {}

@@ -6,12 +6,12 @@ The monitor cannot tell a crash from a clean shutdown, so the cause is only prob
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import changes
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, RESTART_PAUSE_NS
+from helios_desktop.core.model.thresholds import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, RESTART_PAUSE_NS
 from helios_protocol.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS
@@ -19,7 +19,7 @@ _STEADY_NS: Final = 20 * NS
 within `RESTART_PAUSE_NS`."""
 
 
-def find_loops(facts: Facts, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Finding]:
+def find_loops(facts: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Finding]:
     """Yield a finding for each member that has at least `needed` recent restarts, and does not run steadily yet."""
     for node, member in facts.members.items():
         restarts = recent_restarts(facts, node)
@@ -47,7 +47,7 @@ def find_loops(facts: Facts, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Find
             )
 
 
-def recent_restarts(facts: Facts, node: str) -> list[MemberChange]:
+def recent_restarts(facts: RuleContext, node: str) -> list[MemberChange]:
     """Return the restarts within `CRASH_LOOP_NS` since the member last kept running, oldest first."""
     # The period stands still while the next restart is expected. Otherwise, a slow loop would end before each crash.
     latest = changes(facts, "restarted", RESTART_PAUSE_NS, node)

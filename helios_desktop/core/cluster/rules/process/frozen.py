@@ -5,7 +5,7 @@ Silence alone is not enough, since a machine that is off is just as silent. One 
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import in_hindsight, loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, is_back
 from helios_desktop.core.model.health import Finding
@@ -13,7 +13,7 @@ from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import Cause
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for member in lost_members(facts):
         observer = facts.evidence.observers.get(member.id)
         if observer and observer.connection.cause is Cause.NO_RESPONSE and not _is_starting(facts, member.id):
@@ -22,7 +22,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     yield from in_hindsight(facts, "frozen")
 
 
-def _is_starting(facts: Facts, node: str) -> bool:
+def _is_starting(facts: RuleContext, node: str) -> bool:
     """Return whether the member's process had ended. A new one does not respond at first."""
     return any(facts.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
 

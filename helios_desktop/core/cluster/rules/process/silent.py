@@ -5,7 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant, is_back
 from helios_desktop.core.model.health import Finding
@@ -17,7 +17,7 @@ _WITHOUT_STATUS: Final = "The gateway answers, but gets no status from the node"
 _UNANSWERED: Final = "The node or its gateway is down, or cut off"
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for member in lost_members(facts):
         if (silence := member.silence) is None:
             continue
@@ -38,7 +38,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         yield replace(found, detail=detail, clues=(*failure, Clue(kind=LOST_CLUE, node=node)))
 
 
-def _responds(facts: Facts, node: str) -> bool:
+def _responds(facts: RuleContext, node: str) -> bool:
     """A server that refuses our login, for example, is no longer silent."""
     if is_back(facts, node):
         return True

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.health.member_facts import refusing_majority
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import (
     JUST_NOW_NS,
     SETTLED_NS,
@@ -22,7 +22,7 @@ from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 _SILENT: Final = frozenset({Cause.NO_RESPONSE, Cause.SILENT, Cause.TIMEOUT})
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     observers = facts.evidence.observers
     if refusing := refusing_majority(facts.evidence):
         voters = len(facts.evidence.voters)
@@ -71,7 +71,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             )
 
 
-def _is_retrying(facts: Facts, node: str, observer: ObserverState) -> bool:
+def _is_retrying(facts: RuleContext, node: str, observer: ObserverState) -> bool:
     """Return whether the next attempt to connect is under way, so that the last result still counts."""
     connection = observer.connection
     is_connecting = connection.phase not in {*RECEIVING, Phase.BACKOFF} and connection.cause not in _SILENT

@@ -4,13 +4,13 @@ from collections.abc import Iterator
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding, Reachability
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for member in lost_members(facts, Reachability.PARTITIONED):
         if member.other_role and member.reason is not None:
             yield replace(loss(member, member.reason.text), detail=f"state “{member.other_role}”")

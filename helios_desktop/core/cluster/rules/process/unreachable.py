@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_back
 from helios_desktop.core.model.health import Finding
 
 
-def _find(facts: Facts) -> Iterator[Finding]:
+def _find(facts: RuleContext) -> Iterator[Finding]:
     for member in lost_members(facts):
         text = f"{member.id} does not respond to the others: it is down, or cut off from them."
         yield loss(member, text)

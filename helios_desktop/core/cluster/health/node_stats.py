@@ -1,0 +1,130 @@
+"""The last known figures of each member: indices, lag, latency and uptime."""
+
+from collections.abc import Mapping, Sequence
+from itertools import takewhile
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, RoleSpan, observers_by_node
+from helios_desktop.core.model.health import LOST, MemberHealth
+from helios_desktop.core.model.member_report import MemberReport
+from helios_protocol.messages import Stats
+
+SAME_PERIOD_NS: Final = 500_000_000
+"""Statuses that arrive this close together describe the same moment. We chose half a polling period."""
+_UPTIME_DUE_NS: Final = 20_000_000_000
+"""We allow two periods: a gateway sends the uptime every 10 s, and a new connection starts over."""
+
+
+def collect_nodes(
+    evidence: Evidence, leader: str | None, members: Mapping[str, MemberHealth]
+) -> Mapping[str, NodeState]:
+    """Return the figures of each member, by id. What did not change stays the same object.
+
+    Args:
+        evidence: The valid reports.
+        leader: The current leader. With None, lags and latencies are unknown.
+        members: The health of each member, by id. A lost member does not keep its last known lag.
+    """
+    state = evidence.state
+    observers = observers_by_node(state.observers.values())
+    leader_report = evidence.valid_observers[leader].report if leader in evidence.valid_observers else MemberReport()
+
+    nodes = {}
+    for node, member in state.members.items():
+        old = state.nodes.get(node)
+        new = NodeState(node, member.address, member.member_id)
+        if node in observers:
+            new = _with_own_figures(new, observers[node], state.role_spans.get(node, ()))
+
+        if node != leader and leader_report.status is not None:
+            lag, lag_ns = _lag(node, evidence, leader_report)
+            if lag is None and old is not None and not members[node].is_lost:
+                lag = old.lag
+                lag_ns = old.lag_ns
+            latency = _round_trips(node, leader_report)
+            latency_ns = None if latency is None or leader_report.latency is None else leader_report.latency.at_ns
+            new = replace(new, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
+        nodes[node] = old if old is not None and old == new else new
+
+    return state.nodes if nodes == state.nodes else nodes
+
+
+def _with_own_figures(node: NodeState, observer: ObserverState, roles: Sequence[RoleSpan]) -> NodeState:
+    """Add what the member has reported about itself."""
+    report = observer.report
+    status = None if report.status is None else report.status.value
+    uptime = None if _may_have_restarted(report, roles) else report.uptime
+    return replace(
+        node,
+        term=report.present_term,
+        commit_index=None if status is None else status.commit_index,
+        last_applied=None if status is None else status.applied_index,
+        reported_ns=None if status is None else status.at_ns,
+        is_stale=observer.freshness.is_stale or report.stopped is not None,
+        uptime_ns=None if uptime is None else uptime.value.current_ns,
+        history=None if report.uptime_history is None else report.uptime_history.value,
+        snapshot=report.snapshot,
+    )
+
+
+def with_latest_stats(state: ClusterState) -> ClusterState:
+    """Return the state with the figures of all its reports. The fold leaves some of them for the next tick."""
+    nodes = collect_nodes(Evidence(state), state.health.leader, state.health.members)
+    return state if nodes is state.nodes else replace(state, nodes=nodes)
+
+
+def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
+    """Return whether the member was lost after its last uptime, or that is overdue and from an earlier connection."""
+    uptime = report.uptime
+    status = report.status
+    if uptime is None or status is None:
+        return False
+
+    later_spans = takewhile(lambda span: span.since_ns >= uptime.at_ns, reversed(roles))
+    if any(span.reachability in LOST and span.since_ns < status.at_ns for span in later_spans):
+        return True
+    return uptime.observation.epoch < status.observation.epoch and status.at_ns - uptime.at_ns > _UPTIME_DUE_NS
+
+
+def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[int | None, int | None]:
+    """Return how many committed entries the member is missing, and when that was reported.
+
+    The lag follows from the leader's match index, or from a status of the member that is not older than the leader's.
+    """
+    leader_status = evidence.status(leader_report.node or "")
+    own_status = evidence.status(node)
+    if leader_status is None or leader_status.commit_index is None:
+        return None, None
+
+    match_index = None if leader_status.has_log_restarted else leader_status.match_indices.get(node)
+    if own_status is not None:
+        index = own_status.commit_index if own_status.applied_index is None else own_status.applied_index
+        own_lag = None if index is None else max(0, leader_status.commit_index - index)
+        is_recent = leader_status.at_ns - own_status.at_ns <= SAME_PERIOD_NS
+        # Having reached the index is proof, whereas a match index starts over with each leader.
+        has_caught_up = own_lag == 0 and (is_recent or own_status.term == leader_status.term)
+        is_only_evidence = own_lag is not None and is_recent and match_index is None
+        if has_caught_up or is_only_evidence:
+            return own_lag, max(own_status.at_ns, leader_status.at_ns)
+
+    if match_index is not None:
+        return max(0, leader_status.commit_index - match_index), leader_status.at_ns
+    return None, None
+
+
+def _round_trips(node: str, leader_report: MemberReport) -> Stats | None:
+    latency = leader_report.latency
+    role = leader_report.role
+    if latency is None or role is None or latency.at_ns < role.at_ns:
+        return None  # from before it became leader
+
+    peer_latency = (latency.value.peers or {}).get(node)
+    if peer_latency is None:
+        return None
+    for stats in (peer_latency.append_entries, peer_latency.aggregated):
+        if stats is not None and stats.count:
+            return stats
+    return None

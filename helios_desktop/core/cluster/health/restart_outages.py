@@ -1,0 +1,141 @@
+"""What uptimes prove afterwards: while too many voters were down at once, there was an outage.
+
+That can prove an outage that was only a guess, move its start, or add one that the monitor did not see at all.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.monitor_stalls import has_slept
+from helios_desktop.core.cluster.health.symptoms import JITTER_NS
+from helios_desktop.core.cluster.health.write_history import has_missed_writes
+from helios_desktop.core.cluster.health.writes import KEPT_ADVANCES
+from helios_desktop.core.cluster.state import MemberChange, ObserverState
+from helios_desktop.core.model.incident import Certainty, Outage
+from helios_desktop.core.model.times import TimeBounds
+from helios_protocol.timestamps import NS, EpochNs
+
+STARTUP_NS: Final = 15 * NS
+"""We assume that a new process opens its data and takes part in an election within this time."""
+_RECONNECT_NS: Final = STARTUP_NS + 30 * NS  # the monitor waits at most 30 s between attempts
+
+
+class _Downtime(NamedTuple):
+    """A time without a voter, or without a quorum. It began at some time from `earliest_ns` to `since_ns`."""
+
+    earliest_ns: EpochNs
+    since_ns: EpochNs
+    until_ns: EpochNs
+
+
+def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
+    """Return `outages`, none of which may be open, with what the recent restarts prove."""
+    downtime = _without_quorum(evidence, _downtimes(evidence, outages))
+    if downtime is None or _may_have_written(evidence, downtime):
+        return outages
+
+    # The candidate is the last outage that overlaps the downtime, or else the first one after it.
+    place = sum(outage.began_ns.earliest < downtime.until_ns for outage in outages)
+    if place and (outages[place - 1].ended_ns or 0) >= downtime.since_ns:
+        place -= 1
+    earlier = outages[:place]
+    later = outages[place:]
+
+    # What was seen at that time, or while the processes were starting, is the same outage.
+    if later and later[0].began_ns.earliest <= downtime.until_ns + STARTUP_NS:
+        return (*earlier, _proved(later[0], downtime, evidence).after(earlier), *later[1:])
+    ended_ns = later[0].began_ns.earliest if later else None
+    unseen = Outage(TimeBounds(downtime.earliest_ns, downtime.since_ns), downtime.until_ns, ended_ns)
+    return (*earlier, unseen.after(earlier), *later)
+
+
+def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]:
+    """Return the last downtime of each voter that has one. A voter that was seen unable to write counts as down."""
+    by_voter: dict[str, _Downtime] = {}
+    for change in evidence.state.changes:
+        if change.kind != "restarted" or change.node not in evidence.voters:
+            continue
+        if downtime := _before_restart(evidence, change):
+            by_voter[change.node] = downtime
+
+    if outages and outages[-1].certainty is Certainty.LOCAL:
+        blocked = _Downtime(*outages[-1].began_ns, outages[-1].lasted_until_ns)
+        by_voter |= {node: blocked for node in evidence.voters if evidence.is_running(node, blocked.since_ns)}
+    return list(by_voter.values())
+
+
+def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | None:
+    """Return the time from a member's last report until its new process began; None if it may have run meanwhile."""
+    state = evidence.state
+    observer = evidence.observers.get(restart.node)
+    if observer is None or observer.report.started_ns is None:
+        return None
+
+    started_ns = observer.report.started_ns.value
+    until_ns = started_ns - NS  # an uptime has whole seconds
+    if has_slept(state, restart.after_ns):
+        # It is only known to have been down while an outage was seen.
+        outage = evidence.last_outage
+        if outage is None or outage.lasted_until_ns <= restart.after_ns:
+            return None
+        return _Downtime(*outage.began_ns, min(outage.lasted_until_ns, until_ns))
+
+    margin_ns = evidence.capabilities.status_period_ns + JITTER_NS
+    downtime = _Downtime(restart.after_ns - margin_ns, restart.after_ns + margin_ns, until_ns)
+    return downtime if _has_start_ended_silence(evidence, observer, downtime.since_ns, started_ns) else None
+
+
+def _has_start_ended_silence(evidence: Evidence, observer: ObserverState, silent_ns: int, started_ns: int) -> bool:
+    """Return whether the silence ended with the start. If not, its cause can be the monitor's own network or login."""
+    if (observer.connection.opened_ns or 0) - started_ns > _RECONNECT_NS:
+        return False
+    blind_spans = (
+        span for span in evidence.state.blind_spans[-20:] if span.since_ns <= silent_ns and not span.is_refused
+    )
+    return all(span.until_ns and span.until_ns - started_ns <= STARTUP_NS for span in blind_spans)
+
+
+def _without_quorum(evidence: Evidence, downtimes: Sequence[_Downtime]) -> _Downtime | None:
+    """Return the last time that is in too many of these downtimes for a quorum; None if there is none."""
+    for until_ns in sorted((downtime.until_ns for downtime in downtimes), reverse=True):
+        overlapping = sorted(downtime for downtime in downtimes if downtime.since_ns < until_ns <= downtime.until_ns)
+        for count, downtime in enumerate(overlapping, 1):
+            if evidence.lacks_quorum_without(count):
+                return downtime._replace(until_ns=until_ns)
+    return None
+
+
+def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
+    """Return whether a write was seen during the downtime, or would be forgotten by now."""
+    # A member outlives its last report if only its gateway was down at first.
+    advances = evidence.state.writes.advances
+    has_written = any(
+        downtime.since_ns < advance.after_ns and advance.at_ns < downtime.until_ns for advance in advances
+    )
+    is_forgotten = len(advances) == KEPT_ADVANCES and advances[0].at_ns >= downtime.until_ns
+    return has_written or is_forgotten
+
+
+def _proved(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
+    """Return an outage that was seen, with what a time without a quorum adds to it."""
+    earliest_ns, since_ns = outage.began_ns
+    was_down_earlier = downtime.since_ns < since_ns
+    is_known_already = outage.is_proved and outage.shortest_ns and not was_down_earlier
+    outlasts_proof = not outage.is_proved and outage.lasted_until_ns > downtime.until_ns + STARTUP_NS
+    if is_known_already or outlasts_proof:
+        return outage
+
+    # What was seen after the restarts counts too, unless the others can have written meanwhile.
+    was_quiet = outage.certainty is Certainty.LOCAL and not has_missed_writes(evidence.state.writes, since_ns)
+    is_length_known = outage.shortest_ns and (outage.is_proved or was_quiet)
+    until_ns = max(outage.lasted_until_ns, downtime.until_ns) if is_length_known else downtime.until_ns
+    proved = replace(outage, certainty=Certainty.PROVED, lasted_until_ns=until_ns)
+    if not was_down_earlier:
+        return proved
+
+    if downtime.since_ns < earliest_ns:
+        earliest_ns = downtime.earliest_ns
+    return replace(proved, began_ns=TimeBounds(earliest_ns, downtime.since_ns), is_begin_seen=True)

@@ -1,0 +1,109 @@
+"""Which guessed outages does nothing support afterwards? Only the gateways may have been down.
+
+The nodes can also have been frozen, so a withdrawal does not say that writes worked.
+"""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership
+from helios_desktop.core.cluster.health.writes import WriteVerdict
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.incident import STABLE_NS, Certainty, Outage
+from helios_protocol.timestamps import NS
+
+_MAX_WITHDRAWN: Final = 100
+_RETURN_NS: Final = 12 * NS
+"""A node that is back can commit before the monitor has found it. We chose two attempts to connect, 5 s apart."""
+
+
+def withdraw_guesses(
+    state: ClusterState, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict
+) -> ClusterState:
+    """Move the guesses that nothing supports from `state.outages` to `state.withdrawn_outages`.
+
+    Only the outages of open incidents count, because a closed incident never changes.
+
+    Args:
+        state: Has the result of `update_outages`.
+        evidence: The valid reports.
+        leadership: The result of `find_leadership`.
+        verdict: The result of `evaluate_writes`.
+    """
+
+    def is_unsupported(outage: Outage) -> bool:
+        has_election = outage.is_leaderless or not _has_same_leader(outage, evidence, leadership)
+        if has_election or _has_restart(outage, state):
+            return False  # more than a gateway has failed
+        return _has_committed_while_silent(outage, evidence, verdict) or _have_all_kept_running(outage, evidence)
+
+    outages = (outage for incident in state.open_incidents for outage in incident.outages)
+    guesses = (outage for outage in outages if outage.is_probable and outage.ended_ns and outage in state.outages)
+    withdrawn = tuple(filter(is_unsupported, guesses))
+    if not withdrawn:
+        return state
+    return replace(
+        state,
+        outages=tuple(outage for outage in state.outages if outage not in withdrawn),
+        withdrawn_outages=(*state.withdrawn_outages, *withdrawn)[-_MAX_WITHDRAWN:],
+    )
+
+
+def restore_guesses(state: ClusterState) -> ClusterState:
+    """Move back the withdrawn outages that a restart supports after all: nodes can return before their gateways."""
+    withdrawn = (outage for incident in state.open_incidents for outage in incident.withdrawn_outages)
+    restored = [outage for outage in withdrawn if outage in state.withdrawn_outages and _has_restart(outage, state)]
+    if not restored:
+        return state
+    return replace(
+        state,
+        outages=tuple(sorted((*state.outages, *restored), key=lambda outage: outage.began_ns)),
+        withdrawn_outages=tuple(outage for outage in state.withdrawn_outages if outage not in restored),
+    )
+
+
+def _has_restart(outage: Outage, state: ClusterState) -> bool:
+    starts = filter(None, (observer.report.started_ns for observer in state.observers.values()))
+    # An uptime has whole seconds.
+    return any(outage.began_ns.earliest < started.value <= (outage.ended_ns or 0) + NS for started in starts)
+
+
+def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership) -> bool:
+    """Return whether no other leader or term has been seen since just before the outage."""
+    leaderships = {(leadership.leader, leadership.term)} if leadership.leader else set()
+    for span in reversed(evidence.state.leaderships):
+        leaderships.add((span.leader, span.term))
+        if span.since_ns <= outage.began_ns.earliest:
+            break
+    return len(leaderships) <= 1
+
+
+def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: WriteVerdict) -> bool:
+    """Return whether a commit has ended the outage, while the silence that suggested it goes on."""
+    is_same_silence = 0 < verdict.silent_ns <= outage.lasted_until_ns
+    has_committed = any(advance.at_ns > outage.lasted_until_ns for advance in evidence.state.writes.advances)
+    would_be_back = evidence.now_ns - (outage.ended_ns or 0) >= _RETURN_NS
+    return is_same_silence and has_committed and would_be_back
+
+
+def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
+    """Return whether the cluster was idle, and each watched voter still has the process that it had before."""
+    if outage.certainty is not Certainty.SUSPECTED:
+        return False
+
+    lost_members = (member for member in evidence.state.health.members.values() if member.is_lost)
+    long_before_ns = outage.began_ns.earliest - STABLE_NS
+    # The cluster had its quorum without these, so they say nothing about the outage.
+    long_lost = {member.id for member in lost_members if (member.since_ns or 0) < long_before_ns}
+    watched_voters = filter(evidence.is_watched, evidence.voters - long_lost)
+    return all(_has_kept_running(node, outage, evidence) for node in watched_voters)
+
+
+def _has_kept_running(node: str, outage: Outage, evidence: Evidence) -> bool:
+    observer = evidence.valid_observers.get(node)
+    since_ns = outage.began_ns.latest
+    started = None if observer is None else observer.report.started_ns
+    has_old_uptime = started is not None and started.value < since_ns and started.at_ns > outage.lasted_until_ns
+    return has_old_uptime or evidence.is_running(node, since_ns)

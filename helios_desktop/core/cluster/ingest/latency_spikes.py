@@ -1,0 +1,184 @@
+"""Finds large rises in latency: of the leader's median per follower, or else of the average per kind of RPC.
+
+A rise need not do harm, and an average does not say which follower is slow. A rise is therefore only an event: it
+blames nobody, and is neither an incident nor an alert.
+"""
+
+from bisect import bisect_right
+from collections.abc import Iterator
+from itertools import accumulate
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
+from helios_desktop.core.cluster.ingest.staleness import present_latency, stats_by_rpc
+from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
+from helios_desktop.core.model.event import Event, LatencyRise
+from helios_desktop.core.model.member_report import Contact, MemberReport, Role
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
+from helios_protocol.messages import Latency
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
+
+_TIMES_USUAL: Final = 10
+_MIN_MS: Final = 50.0
+_MIN_VALUES: Final = 3
+_HELD_NS: Final = 15 * NS
+"""Fewer values are enough if one has held for this long: a server may send its latency only when it changes."""
+_ABSENT_NS: Final = 30 * NS
+"""A rise ends if later messages have had no value for its peer or kind of RPC for this long."""
+_MAX_MS: Final = 1e12
+_KEPT_VALUES: Final = 60
+_MAX_INTERVAL_NS: Final = 60 * NS
+"""A value counts for at most this long, since its server may have been away or a follower in between."""
+_MAX_LEVELS: Final = 32
+"""A server can invent a new peer or kind of RPC with each message."""
+
+
+class _Measurement(NamedTuple):
+    value_ms: float
+    rpc: str
+    peer: str = ""
+    has_totals: bool = False
+
+
+def track_rises(observer: ObserverState, observation: Observation) -> tuple[ObserverState, list[Event]]:
+    """Compare the latency in a new message with the usual one.
+
+    Args:
+        observer: Its report has the message already.
+        observation: The message.
+
+    Returns:
+        The observer with new `latency_levels`, and an event for each rise that began, has a new peak, or ended.
+    """
+    latency = observer.report.latency
+    if latency is None or observer.connection.is_catching_up:
+        return observer, []
+
+    levels = dict(observer.latency_levels)
+    events = []
+    node = observer.node or observer.name
+    measurements = _medians(observer.report, latency.value) if _has_medians(latency.value) else _averages(observer)
+    for measurement in measurements:
+        key = measurement.peer or measurement.rpc
+        if not 0 <= measurement.value_ms < _MAX_MS or len({*levels, key}) > _MAX_LEVELS:
+            continue
+
+        level, news = _next_level(levels.get(key, LatencyLevel()), measurement, observation.received_ns, node)
+        levels[key] = replace(level, last_ns=observation.received_ns, has_totals=measurement.has_totals)
+        if news is not None:
+            events.append(_event(news, observer, observation))
+    return replace(observer, latency_levels=levels), events
+
+
+def _has_medians(latency: Latency) -> bool:
+    return any(peer.aggregated and peer.aggregated.p50_value_ms is not None for peer in (latency.peers or {}).values())
+
+
+def _medians(report: MemberReport, latency: Latency) -> Iterator[_Measurement]:
+    # The server repeats its figures after it has stepped down, and for a peer that does not respond.
+    if report.contacts is None or not report.has_role(Role.LEADER):
+        return
+
+    for name, peer in (latency.peers or {}).items():
+        stats = peer.append_entries or peer.aggregated
+        contact = report.contacts.value.get(name, Contact())
+        if stats is not None and stats.p50_value_ms and _has_new_responses(contact):
+            rpc = "append_entries" if peer.append_entries else ""
+            yield _Measurement(stats.p50_value_ms, rpc, peer=name)
+
+
+def _has_new_responses(contact: Contact) -> bool:
+    """Return whether a peer has just responded, and not only to requests that hung while it was lost."""
+    counts = contact.counts
+    return len(counts) > 1 and counts[-1].answered > counts[-2].answered and counts[-1].typical_ms > 0
+
+
+def _averages(observer: ObserverState) -> Iterator[_Measurement]:
+    for rpc, stats in stats_by_rpc(observer.report.latency).items():
+        level = observer.latency_levels.get(rpc, LatencyLevel())
+        mean = observer.interval_means.get(rpc, IntervalMean())
+        # An average since the start stays high long after a spike, so it cannot stand in for a missing mean.
+        has_totals = mean.mean_ms is not None or (level.has_totals and mean.fits >= 0)
+        value_ms = mean.mean_ms if has_totals else stats.avg_value_ms
+        if stats.count and value_ms is not None:
+            yield _Measurement(value_ms, rpc, has_totals=has_totals)
+
+
+def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
+    """End the latency rises of a server whose last latency no longer holds at this tick.
+
+    Returns:
+        The observer, which is the same object if no rise ended, and one event per rise that ended.
+    """
+    levels = dict(observer.latency_levels)
+    events = []
+    for key, level in observer.latency_levels.items():
+        if level.rise is None:
+            continue
+        is_subscribed = observer.traffic.topics[Topic.LATENCY].requested
+        latency = present_latency(observer, tick.received_ns) if is_subscribed else None
+        if latency is None or latency.at_ns - level.last_ns > _ABSENT_NS:
+            levels[key] = replace(level, rise=None)
+            events.append(_event(replace(level.rise, until_ns=level.last_ns), observer, tick))
+
+    if events:
+        observer = replace(observer, latency_levels=levels)
+    return observer, events
+
+
+def _next_level(
+    level: LatencyLevel, measurement: _Measurement, now_ns: int, node: str
+) -> tuple[LatencyLevel, LatencyRise | None]:
+    """Return the level after a value, and its rise if there is news about that."""
+    value_ms = measurement.value_ms
+    rise = level.rise
+    if rise is None:
+        min_values = 1 if now_ns - level.last_ns >= _HELD_NS else _MIN_VALUES
+        intervals_ns = _intervals_until(level, now_ns)
+        usual_ms = _median_over_time(level, intervals_ns) if len(level.usual_ms) >= min_values else None
+        if usual_ms is None or value_ms < _threshold_ms(usual_ms):
+            values_ms = (*level.usual_ms, value_ms)
+            return replace(level, usual_ms=values_ms[-_KEPT_VALUES:], intervals_ns=intervals_ns[-_KEPT_VALUES:]), None
+        rise = LatencyRise(
+            node_id=node,
+            rpc=measurement.rpc,
+            peer=measurement.peer,
+            peak_ms=value_ms,
+            usual_ms=usual_ms,
+            since_ns=now_ns,
+        )
+    elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # so that values near the threshold are one rise
+        return replace(level, rise=None), replace(rise, until_ns=now_ns, is_end_seen=True)
+    elif value_ms <= rise.peak_ms:
+        return level, None
+
+    rise = replace(rise, peak_ms=value_ms)
+    return replace(level, rise=rise), rise
+
+
+def _intervals_until(level: LatencyLevel, now_ns: int) -> tuple[int, ...]:
+    """Return the time before each usual value, and the time after the last. An unknown one is a status period."""
+    passed_ns = max(1, now_ns - level.last_ns) if level.last_ns else STATUS_PERIOD_NS
+    return *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
+
+
+def _median_over_time(level: LatencyLevel, intervals_ns: tuple[int, ...]) -> float:
+    """Return the usual latency, given the result of `_intervals_until`."""
+    # A mean is about the time before its message, but a reported average holds until the next one.
+    durations_ns = intervals_ns[:-1] if level.has_totals else intervals_ns[1:]
+    ranking = sorted(zip(level.usual_ms, durations_ns, strict=True))
+    ends_ns = list(accumulate(duration_ns for _value_ms, duration_ns in ranking))
+    return ranking[bisect_right(ends_ns, ends_ns[-1] // 2)][0]
+
+
+def _threshold_ms(usual_ms: float) -> float:
+    return max(_MIN_MS, _TIMES_USUAL * usual_ms)
+
+
+def _event(rise: LatencyRise, observer: ObserverState, observation: Observation) -> Event:
+    event_type = "latency_rise" if rise.until_ns is None else "latency_rise_ended"
+    event = inferred(event_type, observer.node or "", rise, observation, before=None)
+    return replace(event, observer=observer.name)

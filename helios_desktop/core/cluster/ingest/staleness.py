@@ -1,0 +1,103 @@
+"""Which of the values that a server has sent still hold.
+
+A gauge or a total is a state, which a server need only send when it changes (guide, "Custom Metrics Update"). It holds
+until it is changed or deleted, or until its connection, its process or its subscription ends.
+"""
+
+import math
+from collections.abc import Mapping
+from typing import Any, Final, NamedTuple
+
+from helios_desktop.core.cluster.ingest.subscriptions import off_spans
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.model.member_report import RESTART_TOLERANCE_NS, Role, Sourced
+from helios_desktop.core.model.observation import CONNECTED, STATUS_PERIOD_NS
+from helios_protocol.messages import Latency, Metric, Stats
+from helios_protocol.timestamps import EpochNs
+from helios_protocol.topics import Topic
+
+_TABLE_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
+"""The Go gateway repeats its metrics in each status, and leaves the table out if it is empty."""
+
+
+class SentMetric(NamedTuple):
+    """A custom metric, and when its message arrived."""
+
+    metric: Metric
+    at_ns: EpochNs
+
+
+def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
+    """Return until when a topic was last turned off: infinity while it is, minus infinity if it never was."""
+    if topic is None or not state.off_spans:
+        return -math.inf
+    spans = off_spans(state, topic)
+    if not spans:
+        return -math.inf
+    return spans[-1].until_ns or math.inf
+
+
+def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency] | None:
+    """Return the server's last reported latency; None if there is none, or it is outdated at `now_ns`.
+
+    A latency is also outdated if the node has since become a follower, which sends no RPCs.
+    """
+    latency = observer.report.latency
+    role = observer.report.role
+    if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
+        return None
+    return latency if latency.at_ns >= _unbroken_since_ns(observer, latency, now_ns) else None
+
+
+def stats_by_rpc(latency: Sourced[Latency] | None) -> Mapping[str, Stats]:
+    """Return the statistics of a latency message per kind of RPC; empty if there is no message, or it has none."""
+    if latency is None:
+        return {}
+    return latency.value.aggregated or {}
+
+
+def metrics_valid_since_ns(state: ClusterState, observer: ObserverState) -> float:
+    """Return the time from which on the custom metrics that a server has sent still hold; infinity if none does."""
+    table = observer.report.metrics
+    if table is None or (not observer.capabilities.pushes_changes and state.now_ns - table.at_ns >= _TABLE_VALID_NS):
+        return math.inf
+    return max(_unbroken_since_ns(observer, table, state.now_ns), last_off_ns(state, Topic.CUSTOM_METRICS))
+
+
+def present_metric(state: ClusterState, observer: ObserverState, name: str) -> SentMetric | None:
+    """Return the custom metric with this name, as a server has last sent it; None unless it still holds."""
+    table = observer.report.metrics
+    if table is None or name not in table.value.metrics:
+        return None
+    at_ns = observer.report.lacking_metrics_ns.get(name, table.at_ns)
+    return SentMetric(table.value.metrics[name], at_ns) if at_ns >= metrics_valid_since_ns(state, observer) else None
+
+
+def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str, Metric]:
+    """Return all custom metrics of a server that still hold, by name."""
+    table = observer.report.metrics
+    since_ns = metrics_valid_since_ns(state, observer)
+    if table is None or table.at_ns < since_ns:
+        return {}
+
+    ended_names = {name for name, at_ns in observer.report.lacking_metrics_ns.items() if at_ns < since_ns}
+    metrics = table.value.metrics
+    if not ended_names:
+        return metrics
+    return {name: metric for name, metric in metrics.items() if name not in ended_names}
+
+
+def _unbroken_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
+    """Return since when the same process would have reported each change to us; infinity if it would not now."""
+    connection = observer.connection
+    report = observer.report
+    if connection.phase not in CONNECTED or report.stopped is not None:
+        return math.inf
+
+    # A gateway can outlive its node. Only the missing statuses show that.
+    lacks_status = observer.freshness.is_stale and observer.traffic.topics[Topic.STATUS].requested
+    if lacks_status and now_ns - last.at_ns > observer.stale_after_ns:
+        return math.inf
+
+    started_ns = report.started_ns.value - RESTART_TOLERANCE_NS if report.restart and report.started_ns else 0
+    return max(connection.connected_ns, started_ns)

@@ -1,0 +1,486 @@
+"""The fold: what is known about a cluster after one more observation, and which events follow from it.
+
+Whatever its source, an observation passes these stages, in this order:
+
+1. read it into the report of its member              the `Reader` of its source
+2. limit its lists, and make its names safe           `ingest/sanitize.py`
+3. ignore it if it is about another cluster           `identity.py`
+4. count it, and find gaps in the messages            `ingest/connection_stats.py`
+5. infer events from what changed in the report       `ingest/inferred_events.py`, `ingest/latency_spikes.py`
+6. deduplicate events that were reported twice        `ingest/duplicates.py`
+7. update the one view of the cluster                 `evaluation.py`
+8. find what has changed since the last run           `offline_changes.py`
+
+The fold is pure and total: the same observations give the same states and events, live and in a replay, and no
+observation raises an exception. A part of the state that did not change stays the same object.
+"""
+
+from typing import Any, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster import evaluation, health_cache
+from helios_desktop.core.cluster.health.joining import is_waiting_to_join
+from helios_desktop.core.cluster.health.members import after_peer_change
+from helios_desktop.core.cluster.health.monitor_stalls import has_slept, track_lateness
+from helios_desktop.core.cluster.identity import check_cluster
+from helios_desktop.core.cluster.ingest import inferred_events
+from helios_desktop.core.cluster.ingest.connection_stats import (
+    apply_reading,
+    apply_tick,
+    close_connection,
+    end_gap,
+    gap_event,
+    gaps_after,
+    is_failure_a_gap,
+    slow_link_event,
+    track_removals,
+)
+from helios_desktop.core.cluster.ingest.counter_samples import sample_reported
+from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
+from helios_desktop.core.cluster.ingest.latency_spikes import end_unreported_rises, track_rises
+from helios_desktop.core.cluster.ingest.sanitize import limit_reading
+from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
+from helios_desktop.core.cluster.offline_changes import compare_with_last_run
+from helios_desktop.core.cluster.state import ClusterState, DirtyLevel, ObserverState
+from helios_desktop.core.model.event import ConnectionEvent, Event, sanitize_line
+from helios_desktop.core.model.member_report import MemberReport, Sourced, safe_name
+from helios_desktop.core.model.message_summaries import message_summary
+from helios_desktop.core.model.observation import (
+    CONNECTED,
+    FAILED,
+    HELIOS_SOURCE,
+    LOG_SOURCE,
+    RECEIVING,
+    Cause,
+    ConnectionChange,
+    Diagnosis,
+    Kind,
+    Observation,
+    Phase,
+    connection_change,
+)
+from helios_desktop.core.sources.reader import ParseResult
+from helios_desktop.core.sources.readers import READERS
+from helios_protocol.json_codec import DECODE_ERRORS
+from helios_protocol.message_types import PUSHED
+from helios_protocol.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
+
+MAX_OBSERVERS: Final = MAX_MEMBERS + 32
+"""Beyond this, the observers of removed members are forgotten."""
+_MAX_ERROR_LENGTH: Final = 1_000
+_REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
+
+ReducerResult = tuple[ClusterState, tuple[Event, ...]]
+
+
+class _Update(NamedTuple):
+    """What an observation has done to its observer. `state` still has `before`."""
+
+    state: ClusterState
+    before: ObserverState
+    after: ObserverState
+    reading: ParseResult[Any]
+    change: ConnectionChange | None
+    observation: Observation
+
+    @property
+    def message(self) -> DecodedFrame | None:
+        """The message that the server pushed; None if there is none, or if it arrived before.
+
+        Nor does it count if our gateway only says that it cannot resume, as after each restart: the gap shows that.
+        """
+        frame = self.reading.frame
+        is_reply = self.reading.is_resumed is False and frame is not None and type(frame.body) is ServerError
+        return None if is_reply or self.reading.is_repeated else frame
+
+    @property
+    def has_new_status(self) -> bool:
+        """Whether the observation has replaced the member's status."""
+        return self.after.report.status is not self.before.report.status
+
+
+def apply_observation(state: ClusterState, observation: Observation) -> ReducerResult:
+    """Apply one observation to the state of a cluster. The function is pure, and accepts malformed messages.
+
+    Args:
+        state: The state after the previous observation; `ClusterState()` for the first.
+        observation: The next observation. Incidents begin and end only at ticks, which should come once per second.
+
+    Returns:
+        The new state, and the events. The event of a message itself comes before the events that follow from it.
+    """
+    last_ns = state.now_ns
+    is_tick = observation.kind is Kind.TICK
+    state = track_lateness(state, observation.received_ns, is_tick=is_tick)
+    if state.now_ns < last_ns:  # the clock was set back, which changes every age
+        state = replace(state, outdated=DirtyLevel.VERDICT)
+
+    if is_tick:
+        state, missed_events = _apply_missed_tick(state, last_ns, observation)
+        state, tick_events = _apply_tick(state, observation)
+        return compare_with_last_run(state, missed_events + tick_events, observation)
+
+    try:
+        change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
+    except DECODE_ERRORS:
+        return state, ()
+    if _is_log_import(state, observation, change):
+        return replace(state, logged_until_ns=observation.received_ns), ()
+
+    if change is not None and change.cause is Cause.ADDRESS_REMOVED:
+        return _remove_observer(state, change, observation)
+
+    state = _evict_observer_if_full(state, observation.observer)
+    before = _observer(state, observation.observer, "" if change is None else change.source)
+
+    reading = _read(state, before, observation)
+    reading = limit_reading(before.report, reading)
+    state, before, reading, identity_events = check_cluster(state, before, reading, observation)
+    update = _count(state, before, reading, change, observation)
+    update, rises = _find_rises(update)
+    state, gap_events = _find_gaps(update)
+    inferred = _infer_events(update)
+    received, completed, missing = _deduplicate(update)
+    state, view_events = _update_view(state, update)
+    state, later_events = compare_with_last_run(state, view_events, observation)
+
+    events = [*identity_events, *received, *gap_events, *inferred, *rises, *completed, *later_events]
+    return _remember(state, events, before.name, missing)
+
+
+# --- The stages -------------------------------------------------------------------------------------------------------
+
+
+def _read(state: ClusterState, observer: ObserverState, observation: Observation) -> ParseResult[Any]:
+    other_memories = [
+        other.memory
+        for other in state.observers.values()
+        if other.source == observer.source and other.name != observer.name
+    ]
+    return READERS[observer.source].read(observer.memory, observer.report, observation, other_memories)
+
+
+def _count(
+    state: ClusterState,
+    before: ObserverState,
+    reading: ParseResult[Any],
+    change: ConnectionChange | None,
+    observation: Observation,
+) -> _Update:
+    """Apply the reading to its observer, and count it there."""
+    after = apply_reading(before, reading, observation)
+    is_other_node = before.report.status is not None and after.node not in (None, before.node)
+    if is_other_node and after.capabilities.has_topics:
+        after = replace(after, is_balanced=True, commit_sample=None, interval_means={}, latency_levels={})
+    after = sample_reported(before, after, reading.frame, observation.received_ns)
+    if change is not None:
+        after = _enter_phase(after, change, observation)
+
+    update = _Update(state, before, after, reading, change, observation)
+    body = None if update.message is None else update.message.body
+    if type(body) is ServerError and not body.node_stopped:
+        # The state keeps the message as evidence, and goes into every checkpoint.
+        evidence = observation if len(observation.text) <= _MAX_ERROR_LENGTH else replace(observation, text="")
+        error = Sourced(sanitize_line(message_summary(body)), evidence)
+        return update._replace(after=replace(after, error=error))
+    return update
+
+
+def _find_rises(update: _Update) -> tuple[_Update, list[Event]]:
+    if update.after.report.latency is update.before.report.latency or update.state.is_removed(update.after):
+        return update, []
+    after, events = track_rises(update.after, update.observation)
+    return update._replace(after=after), events
+
+
+def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
+    """Return the state with the new observer, and the events of its connection, its gaps and its subscription."""
+    state, before, after, reading, change, observation = update
+    events = [] if change is None else _connection_events(state, before, change, observation)
+    if after.is_late and not before.is_late and not state.is_removed(after):
+        events.append(slow_link_event(after, _node_of(state, after), observation))
+
+    gaps, ended_gaps = gaps_after(state, before, after, reading, observation)
+    events += [gap_event(gap, _node_of(state, after), observation) for gap in ended_gaps]
+    state = replace(state, observers={**state.observers, after.name: after}, gaps=gaps)
+
+    if reading.topics is not None:
+        state, subscription_events = after_subscribe(state, reading.topics, observation)
+        events += subscription_events
+    return state, events
+
+
+def _infer_events(update: _Update) -> list[Event]:
+    if update.after.report is update.before.report or is_waiting_to_join(update.state, update.after):
+        return []
+    is_push = update.message is not None and type(update.message.body) in PUSHED
+    return inferred_events.from_report(update.state, update.before, update.after, update.observation, is_push=is_push)
+
+
+def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
+    """Return the event of the message, the earlier events that a status completes, and what the message left out."""
+    state, before, after, _reading, _change, observation = update
+    completed = list(complete_pushes(state, after, observation)) if update.has_new_status else []
+    message = update.message
+    if message is None:
+        return [], completed, ""
+
+    body, missing = fill_push(state, before, message.body)
+    node = body.peer_id if type(body) is PeerChange else _node_of(state, after)
+    event_type = "malformed" if type(body) is Malformed else message.type
+    event = Event(event_type, observation.received_ns, message.timestamp, after.name, node, body, observation)
+    return [merge_duplicate(state, event)], completed, missing
+
+
+def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
+    """Update the view, if the observation may have changed it. `state` already has the new observer."""
+    old, before, after, reading, _change, observation = update
+    if not state.has_peer_reports and after.report.reports_on_peers:
+        state = replace(state, has_peer_reports=True)
+    if update.has_new_status:
+        state = _identify_members(state, after.report)
+    if update.message is not None and type(update.message.body) is PeerChange:
+        state = after_peer_change(state, update.message.body, observation)
+
+    is_due = (
+        state.members is not old.members
+        or before.connection.phase is not after.connection.phase
+        or before.connection.cause is not after.connection.cause
+        or before.is_late != after.is_late
+        or (reading.topics is not None and bool(state.off_spans))
+        or (before.connection.is_catching_up and not after.connection.is_catching_up)
+    )
+    state = replace(state, outdated=DirtyLevel.VERDICT) if is_due else health_cache.after_message(state, before, after)
+
+    events: list[Event] = []
+    if after.report is not before.report:
+        state, events = evaluation.after_report(state, before, after, observation)
+    if is_due:
+        state, view_events = evaluation.evaluate_health(state, observation)
+        events += view_events
+
+    if state.members is not old.members:
+        state, gap_events = track_removals(state, observation)
+        events += gap_events
+    return state, events
+
+
+# --- Their helpers ----------------------------------------------------------------------------------------------------
+
+
+def _is_log_import(state: ClusterState, observation: Observation, change: ConnectionChange | None) -> bool:
+    """Return whether an observation was imported from etcd logs, which this version ignores.
+
+    Before 0.9.0, a live recording could start with such an import. It ended with one `Phase.CLOSED` without a source.
+    """
+    if change is None:
+        return observation.kind is Kind.LOG
+    return change.source == LOG_SOURCE or (change == ConnectionChange(Phase.CLOSED) and not state.observers)
+
+
+def _remove_observer(state: ClusterState, change: ConnectionChange, observation: Observation) -> ReducerResult:
+    """Forget an address that the user has removed. Its node stays a member, and open incidents continue."""
+    observer = _observer(state, observation.observer, change.source)
+    events = _connection_events(state, observer, change, observation)
+    gaps, ended_gap = end_gap(state.gaps, state.now_ns, observer.name, "disconnected")
+    if ended_gap is not None:
+        events.append(gap_event(ended_gap, _node_of(state, observer), observation))
+
+    # The view is updated first, so that a period without data begins at this observer's last status.
+    observers = {**state.observers, observer.name: _enter_phase(observer, change, observation)}
+    state = replace(state, observers=observers, gaps=gaps, outdated=DirtyLevel.VERDICT)
+    state, view_events = evaluation.evaluate_health(state, observation)
+
+    observers = {name: other for name, other in state.observers.items() if name != observer.name}
+    return replace(state, observers=observers, outdated=DirtyLevel.VERDICT), (*events, *view_events)
+
+
+def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
+    """Forget the observer that was closed first, if there are too many. Changing member lists add them without end."""
+    if len(state.observers) < MAX_OBSERVERS or observer in state.observers:
+        return state
+
+    closed = (other for other in state.observers.values() if other.connection.phase is Phase.CLOSED)
+    oldest = min(closed, key=lambda other: (other.connection.since_ns or 0, other.name), default=None)
+    observers = {name: other for name, other in state.observers.items() if other is not oldest}
+    return replace(state, observers=observers)
+
+
+def _observer(state: ClusterState, name: str, announced_source: str) -> ObserverState:
+    """Return the observer with this name; a new one if there is none, or if it announces another source."""
+    observer = state.observers.get(name)
+    if announced_source in READERS:
+        source = announced_source
+    elif observer is None:
+        source = HELIOS_SOURCE
+    else:
+        source = observer.source
+
+    if observer is not None and observer.memory is not None and source == observer.source:
+        return observer
+    reader = READERS[source]
+    return replace(
+        observer or ObserverState(name), source=source, capabilities=reader.capabilities, memory=reader.memory()
+    )
+
+
+def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState:
+    """Give the observers of members that have never responded their node, if `report` lists their address."""
+    nameless_observers = [
+        observer
+        for observer in state.observers.values()
+        if observer.node is None and observer.capabilities.lists_servers and observer.other_cluster is None
+    ]
+    if not nameless_observers or report.members is None:
+        return state
+
+    node_by_address = {member.address: member.id for member in report.members.value}
+    named_observers = {
+        observer.name: replace(observer, report=replace(observer.report, node=node_by_address[observer.name]))
+        for observer in nameless_observers
+        if observer.name in node_by_address
+    }
+    return replace(state, observers={**state.observers, **named_observers}) if named_observers else state
+
+
+def _enter_phase(observer: ObserverState, change: ConnectionChange, observation: Observation) -> ObserverState:
+    now_ns = observation.received_ns
+    is_new_phase = change.phase is not observer.connection.phase
+    was_connected = observer.connection.phase in CONNECTED
+
+    if was_connected and change.phase not in CONNECTED:
+        observer = close_connection(observer)
+    if observer.is_balanced and change.phase is Phase.SYNCING:
+        observer = replace(observer, report=MemberReport())  # only its first status says which node this is
+    if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
+        observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
+
+    failure = observer.connection.failure
+    lost_ns = observer.connection.lost_ns
+    if change.phase in FAILED:
+        failure = Cause.UNREACHABLE if change.diagnosis is Diagnosis.BAD_GATEWAY else change.cause
+        lost_ns = lost_ns or now_ns
+    elif change.phase in RECEIVING:
+        failure = Cause.NONE
+        lost_ns = None
+
+    has_opened = is_new_phase and change.phase in RECEIVING
+    connection = replace(
+        observer.connection,
+        connected_ns=observer.connection.connected_ns if was_connected else now_ns,
+        failure=failure,
+        lost_ns=lost_ns,
+        changed=observation,
+        phase=change.phase,
+        cause=change.cause,
+        diagnosis=change.diagnosis,
+        detail=change.detail,
+        attempt=change.attempt,
+        retry_at_ns=change.retry_at_ns,
+        token_expires_at_ns=change.token_expires_at_ns,
+        login_path=change.login_path or observer.connection.login_path,
+        since_ns=now_ns if is_new_phase else observer.connection.since_ns,
+        opened_ns=now_ns if has_opened else observer.connection.opened_ns,
+    )
+    return replace(observer, connection=connection)
+
+
+def _connection_events(
+    state: ClusterState, before: ObserverState, change: ConnectionChange, observation: Observation
+) -> list[Event]:
+    old = before.connection
+    is_same = (change.phase, change.cause, change.attempt) == (old.phase, old.cause, old.attempt)
+    if is_same or state.is_removed(before):
+        return []
+
+    event_types = []
+    if change.phase in FAILED and old.phase in CONNECTED:
+        event_types.append("connection_lost")
+    elif change.phase in FAILED and not old.attempt and is_failure_a_gap(state, before):
+        event_types.append("connection_failed")
+    is_rejected_while_live = change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE
+    is_rejected = change.phase is Phase.REJECTED or is_rejected_while_live
+    if is_rejected and change.diagnosis is not Diagnosis.LOGIN_REQUIRED:  # that was only our attempt without a login
+        event_types.append("connection_rejected")
+
+    body = ConnectionEvent(change.phase, change.cause, change.detail, change.attempt, change.retry_at_ns)
+    at_ns = observation.received_ns
+    node = _node_of(state, before)
+    return [
+        Event(type=name, at_ns=at_ns, timestamp="", observer=before.name, node=node, body=body, observation=observation)
+        for name in event_types or ["connection"]
+    ]
+
+
+def _remember(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
+    """Remember events that another report may complete, and count what was inferred from this observer's reports."""
+    state = remember_events(state, events, missing)
+
+    inferred = 0
+    confirmed = 0
+    for event in events:
+        if event.completes is not None:
+            if event.completes.is_derived:
+                confirmed += 1
+        elif event.evidence and type(event.body) in PUSHED:
+            inferred += 1
+
+    if inferred or confirmed:
+        observer = state.observers[observer_name]
+        counters = observer.traffic.counters
+        counters = replace(counters, inferred=counters.inferred + inferred, confirmed=counters.confirmed + confirmed)
+        observer = replace(observer, traffic=replace(observer.traffic, counters=counters))
+        state = replace(state, observers={**state.observers, observer_name: observer})
+    return state, tuple(events)
+
+
+def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> ReducerResult:
+    """Judge the reports that arrived before a sleep as of `last_ns`. With late timers, no tick finds them valid."""
+    if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
+        return state, ()
+    judged_state, events = evaluation.evaluate_health(replace(state, now_ns=last_ns), observation)
+    return replace(judged_state, now_ns=state.now_ns), tuple(events)
+
+
+def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
+    """Apply a tick: update rates, detect timeouts, and compute the view."""
+    now_ns = observation.received_ns
+    is_imported = state.logged_until_ns is not None and not state.observers  # imports have pauses between ticks
+    suspension = None if is_imported else inferred_events.monitor_suspended(state, observation)
+    events = [event for event in (inferred_events.clock_changed(observation), suspension) if event is not None]
+
+    changed_observers: dict[str, ObserverState] = {}
+    for name, before in state.observers.items():
+        after, ended_rises = end_unreported_rises(apply_tick(before, now_ns), observation)
+        events += ended_rises
+        if after is before:
+            continue
+        changed_observers[name] = after
+        if after.freshness.is_stale is before.freshness.is_stale:
+            continue
+
+        if suspension is not None:
+            continue  # while this machine was suspended, no status could arrive
+
+        event = inferred_events.status_timeout(after, observation)
+        # Another server may still report the same node.
+        others = (other for other in state.observers.values() if other.node == after.node and other.name != name)
+        has_other_source = any(not changed_observers.get(other.name, other).freshness.is_stale for other in others)
+        if event is not None and after.node in state.members and not has_other_source:
+            events.append(event)
+            changed_observers[name] = replace(after, freshness=replace(after.freshness, is_silent=True))
+
+    state = replace(state, last_tick=observation)
+    if changed_observers:
+        state = replace(state, observers={**state.observers, **changed_observers})
+    state, gap_events = track_removals(state, observation)
+    state, view_events = evaluation.evaluate_health(state, observation)
+    return state, (*events, *gap_events, *view_events)
+
+
+def _node_of(state: ClusterState, observer: ObserverState) -> str:
+    """Return the observed node. Before the first status, that is the one in `?node=`."""
+    if observer.node is not None:
+        return observer.node
+    return observer.name if observer.name in state.members else ""

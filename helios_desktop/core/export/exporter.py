@@ -1,0 +1,176 @@
+"""Exports rows of the timeline, or the raw observations behind them, to a file.
+
+They are read and written one at a time, oldest first. The file is complete or not written at all.
+"""
+
+import sqlite3
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import UTC, tzinfo
+from itertools import islice
+from pathlib import Path
+
+from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK
+from helios_desktop.core.export.event_json import json_line
+from helios_desktop.core.export.event_source import EventSource, SourceReader
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.export.metadata import RecordingCounts, gap_warning, meta_record, read_meta
+from helios_desktop.core.export.progress import Job
+from helios_desktop.core.journal.files import CancelledError, RecordingError
+from helios_desktop.core.model.event_filter import PatternError
+from helios_desktop.core.system.atomic_file import (
+    AtomicFile,
+    ExportCancelled,
+    ExportError,
+    check_not_source,
+    write_error,
+)
+from helios_desktop.core.system.threads import Progress
+from helios_desktop.core.timeline.row import Query
+from helios_protocol.timestamps import EpochNs
+
+
+@dataclass(frozen=True)
+class ExportRequest:
+    """Options of an export.
+
+    Attributes:
+        format: The file format.
+        exported_at_ns: The current time, for the metadata.
+        query: Selects the rows. The default leaves out periodic messages and minor events.
+        zone: The time zone for CSV, Markdown and log; None for local time.
+        is_complete: False if the export ended before the requested time.
+    """
+
+    format: Format
+    exported_at_ns: EpochNs
+    query: Query = field(default_factory=Query)
+    zone: tzinfo | None = UTC
+    is_complete: bool = True
+
+
+@dataclass(frozen=True)
+class ExportResult:
+    """The result of an export.
+
+    Attributes:
+        count: The number of lines below the header: rows, groups of rows in Markdown, or observations.
+        warning: Sentences about what the file lacks, which the user must be shown; "" if it has no gaps.
+    """
+
+    count: int
+    warning: str
+
+
+@contextmanager
+def _open_source(source: EventSource, query: Query) -> Iterator[SourceReader]:
+    """Open a source. All its errors, also later ones, become `ExportError`."""
+    try:
+        with source.open(query) as reader:
+            yield reader
+    except (RecordingError, PatternError) as error:
+        raise ExportError(str(error)) from None
+    except (CancelledError, sqlite3.OperationalError):  # a timeline without a file ends with the second
+        raise ExportCancelled from None
+
+
+def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list[str]:
+    """Return a preview of an export, without its header. Call it in a thread.
+
+    Args:
+        source: Where the rows come from.
+        request: The format and the selection.
+        limit: The maximum number of lines. Each line has its line ending.
+
+    Raises:
+        ExportError: The source cannot be read, or the regular expression is invalid or too slow.
+    """
+    with _open_source(source, request.query) as reader:
+        return list(islice(request.format.lines(reader, request.zone), limit))
+
+
+def read_header(source: EventSource, request: ExportRequest) -> str:
+    """Return the header of a CSV or Markdown export; "" for other formats. It blocks, so call it in a thread.
+
+    Raises:
+        ExportError: The source cannot be read, or a regular expression is invalid or too slow.
+    """
+    with _open_source(source, request.query) as reader:
+        return request.format.header(reader, read_meta(reader, exported_at_ns=request.exported_at_ns), request.zone)
+
+
+def count_rows(source: EventSource, queries: Sequence[Query]) -> list[int]:
+    """Open the source and return each query's number of rows, in order. It blocks, so call it in a thread.
+
+    Raises:
+        ExportError: The source cannot be read, or a regular expression is invalid or too slow.
+    """
+    with _open_source(source, Query()) as reader:
+        return list(map(reader.count, queries))
+
+
+def write_export(path: Path, source: EventSource, request: ExportRequest, *, progress: Progress) -> ExportResult:
+    """Write the selected rows or observations to `path`. Call it in a thread.
+
+    Args:
+        path: The target. An existing file is replaced; after an error, nothing was written.
+        source: Where the rows come from.
+        request: The format and the selection.
+        progress: Called many times per second with the share that is done, from 0 to 1.
+
+    Raises:
+        ExportError: Reading, matching or writing failed, or `path` is the source.
+        ExportCancelled: The export was cancelled.
+    """
+    if source.path is not None:
+        check_not_source(path, source.path)
+
+    file_format = request.format
+    job = Job(progress)
+    written = 0
+    with _open_source(source, request.query) as reader:
+        meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
+        if file_format.is_json:
+            counts = _count_by_type(reader, file_format, job)
+            total = counts.total
+            header = json_line(meta_record(meta, counts, file_format=file_format, has_events=file_format.has_rows))
+        else:
+            total = reader.count(reader.query)
+            mark = BYTE_ORDER_MARK if file_format is Format.CSV else ""
+            header = mark + file_format.header(reader, meta, request.zone)
+
+        def counted_lines() -> Iterator[str]:
+            nonlocal written
+            for written, line in enumerate(file_format.lines(reader, request.zone), 1):
+                yield line
+                job.update(written / max(1, total))
+
+        try:
+            with AtomicFile(path) as target:
+                for part in file_format.document(header, counted_lines()):
+                    target.write(part)
+                target.sync()
+                job.update(1.0)
+                target.commit()
+        except OSError as error:
+            raise write_error(path, error) from None
+    return ExportResult(written, gap_warning(meta, request.zone))
+
+
+def _count_by_type(reader: SourceReader, file_format: Format, job: Job) -> RecordingCounts:
+    if file_format.has_rows:
+        types_and_times = ((row.type, row.at_ns) for row, _event in reader.rows())
+    else:
+        types_and_times = ((observation.kind.value, observation.received_ns) for observation in reader.observations())
+
+    by_type = Counter[str]()
+    first_ns = None
+    last_ns = None
+    for name, at_ns in types_and_times:
+        by_type[name] += 1
+        first_ns = first_ns or at_ns
+        last_ns = at_ns
+        job.step()
+    return RecordingCounts(by_type, first_ns, last_ns)

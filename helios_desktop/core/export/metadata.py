@@ -1,0 +1,436 @@
+"""What an exported file says about itself: its source, filter and time range, and how complete the data are."""
+
+import dataclasses
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.export.event_source import SourceReader
+from helios_desktop.core.journal.manifest import MissingSpan, read_manifest
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.reader import LAST, JournalReader
+from helios_desktop.core.model.event import Gap, sanitize_line
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import Zone, date_time_text, latency_text, signed_text
+from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.recordings.seek import state_at
+from helios_desktop.core.system.version import DISTRIBUTION, program_version
+from helios_desktop.core.timeline.derived_rows import PeriodIndex
+from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row
+from helios_protocol.timestamps import NS_PER_MS, EpochNs, format_timestamp, timestamp_or_none
+
+_NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
+"""These keys of a gateway's quality record are not added up."""
+_DOWNTIME_CAUSES: Final = frozenset({"stopped", "frozen", "silent"})
+"""Faults that explain a lost connection. A slow or partitioned node still produces events that an export can miss."""
+
+
+@dataclass(frozen=True)
+class RecordingCounts:
+    """How many rows or observations of each type are exported, and the times of the first and the last, if any."""
+
+    by_type: Mapping[str, int]
+    first_ns: int | None
+    last_ns: int | None
+
+    @property
+    def total(self) -> int:
+        """Total of all types."""
+        return sum(self.by_type.values())
+
+
+@dataclass(frozen=True)
+class ExportMetadata:
+    """The metadata of an export, except for what is counted in its events. `read_meta` collects it.
+
+    Attributes:
+        cluster: The name of the cluster.
+        sources: The addresses of the gateways, without secrets.
+        exported_at_ns: The time of the export.
+        query: Which rows were selected; None for all.
+        gaps: The periods in which data from a gateway is missing.
+        downtime_gaps: Gaps that the timeline already reports as node downtime.
+        unrecorded: The periods in which nothing, or not everything, was recorded.
+        notes: The notes.
+        quality: The result of `merged_quality`, counted from the start of each run in the range.
+        dropped_events: The number of older events that are no longer kept.
+        is_complete: False if the export ended before the requested time.
+        span_ns: Start and end of the recorded part of the selected range; None if nothing of it was recorded.
+        states: The last state of each session in the range, oldest first. That of a live cluster is the present one.
+    """
+
+    cluster: str
+    sources: tuple[str, ...]
+    exported_at_ns: EpochNs
+    query: Query | None = None
+    gaps: tuple[Gap, ...] = ()
+    downtime_gaps: frozenset[Gap] = frozenset()
+    unrecorded: tuple[MissingSpan, ...] = ()
+    notes: tuple[Note, ...] = ()
+    quality: Mapping[str, object] = field(default_factory=dict)
+    dropped_events: int = 0
+    is_complete: bool = True
+    span_ns: RangeNs | None = None
+    states: Sequence[ClusterState] = ()
+
+
+def read_meta(opened: SourceReader, *, exported_at_ns: EpochNs, is_complete: bool = True) -> ExportMetadata:
+    """Collect the metadata of an export. Call it in a thread, because it processes part of the recording.
+
+    Args:
+        opened: The source. Gaps and notes outside the time range of its query are left out.
+        exported_at_ns: The current time.
+        is_complete: False if the export ended before the requested time.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
+    """
+    source = opened.source
+    event_filter = opened.query.filter
+    reader = opened.reader
+
+    states = [] if reader is None else states_of(reader, event_filter, without_last=source.live is not None)
+    if source.live is not None:
+        states.append(source.live.state)
+    gaps = [gap for state in states for gap in (*state.gaps, *state.off_spans)]
+
+    meta = ExportMetadata(
+        cluster=source.cluster,
+        sources=source.addresses,
+        exported_at_ns=exported_at_ns,
+        query=None if opened.query == Query(ALL_KINDS) else opened.query,
+        gaps=tuple(gap for gap in gaps if event_filter.overlaps(gap.since_ns, gap.until_ns or LAST)),
+        downtime_gaps=frozenset(_downtime_gaps(states, opened.timeline.periods())),
+        quality=merged_quality(states),
+        dropped_events=source.dropped,
+        is_complete=is_complete,
+        span_ns=_span_ns(opened),
+        states=states,
+    )
+    return meta if reader is None else _add_recording(meta, reader, event_filter)
+
+
+def _downtime_gaps(states: Iterable[ClusterState], rows: Iterable[Row]) -> Iterator[Gap]:
+    """Yield the disconnections that fall within the reported downtime of their node."""
+    downtimes = PeriodIndex(
+        (row.fault.node, (row.at_ns, row.until_ns))
+        for row in rows
+        if row.fault is not None and row.fault.cause in _DOWNTIME_CAUSES
+    )
+    for state in states:
+        nodes = {name: observer.node for name, observer in state.observers.items()}
+        for gap in state.gaps:
+            node = nodes.get(gap.observer) or gap.observer
+            if gap.cause == "disconnected" and downtimes.cover(node, (gap.since_ns, gap.until_ns or state.now_ns)):
+                yield gap
+
+
+def _span_ns(opened: SourceReader) -> RangeNs | None:
+    times_ns: list[int] = []
+    if opened.reader is not None:
+        times_ns += opened.reader.span_ns() or ()
+    if (live := opened.source.live) is not None:
+        times_ns.append(live.now_ns)
+        if live.events:
+            _number, first_event = live.events[0]
+            times_ns.append(first_event.at_ns)
+
+    event_filter = opened.query.filter
+    since_ns = max(min(times_ns, default=LAST), event_filter.since_ns or 0)
+    until_ns = min(max(times_ns, default=0), event_filter.until_ns or LAST)
+    return (since_ns, until_ns) if since_ns <= until_ns else None
+
+
+def states_of(reader: JournalReader, event_filter: EventFilter, *, without_last: bool = False) -> list[ClusterState]:
+    """Return the last state of each session in the selected time range, without gaps from before the recording.
+
+    Args:
+        reader: The journal or recording.
+        event_filter: Only its time range is used.
+        without_last: Leave out the file's last session, if it is still running. Computing a state can take seconds.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
+    """
+    runs = reader.runs()
+    end_seq = reader.seq_at(LAST if event_filter.until_ns is None else event_filter.until_ns - 1)
+    begin_seq = 0 if event_filter.since_ns is None else reader.seq_at(event_filter.since_ns)
+
+    states = []
+    for number, run in enumerate(runs[:-1] if without_last else runs):
+        has_next_run = number + 1 < len(runs)
+        last_seq = min(end_seq, runs[number + 1].first_seq - 1) if has_next_run else end_seq
+        if last_seq < run.first_seq or last_seq < begin_seq:
+            continue
+
+        state = state_at(reader, run, last_seq)
+        chunk = reader.chunk_from(run.first_seq)
+        first_ns = 0 if chunk is None else chunk.first_ns
+        states.append(
+            replace(state, gaps=_gaps_since(state.gaps, first_ns), off_spans=_gaps_since(state.off_spans, first_ns))
+        )
+    return states
+
+
+def _gaps_since(gaps: Iterable[Gap], since_ns: int) -> tuple[Gap, ...]:
+    return tuple(gap for gap in gaps if gap.until_ns is None or gap.until_ns >= since_ns)
+
+
+def _add_recording(meta: ExportMetadata, reader: JournalReader, event_filter: EventFilter) -> ExportMetadata:
+    manifest = read_manifest(reader)
+    runs = reader.runs()
+    dropped_events = 0
+    if runs and event_filter.since_ns is None:
+        dropped_events = max(0, reader.first_event() - runs[0].first_event)
+
+    return dataclasses.replace(
+        meta,
+        cluster=meta.cluster or manifest.cluster,
+        sources=meta.sources or manifest.sources,
+        unrecorded=tuple(span for span in manifest.gaps if event_filter.overlaps(span.since_ns, span.until_ns)),
+        notes=tuple(note for note in reader.notes() if event_filter.overlaps(note.at_ns, note.until_ns or note.at_ns)),
+        dropped_events=dropped_events,
+    )
+
+
+def meta_record(
+    meta: ExportMetadata, counted: RecordingCounts, *, file_format: str, has_events: bool = True
+) -> dict[str, object]:
+    """Return the metadata as a JSON object. Times are RFC 3339 in UTC.
+
+    Args:
+        meta: The result of `read_meta`.
+        counted: The counts and the time range of what is exported.
+        file_format: A `Format` value such as "events" or "frames", which is written under the key `format`.
+        has_events: False if observations were counted instead of events.
+    """
+    total_key = "events" if has_events else "observations"
+    counts_key = "by_type" if has_events else "by_kind"
+    return {
+        "type": "meta",
+        "format": file_format,
+        "program": DISTRIBUTION,
+        "version": program_version(),
+        "exported_at": format_timestamp(meta.exported_at_ns),
+        "time_zone": "UTC",
+        "cluster": meta.cluster,
+        "source": meta.sources[0] if meta.sources else None,
+        "sources": list(meta.sources),
+        "range": {"from": timestamp_or_none(counted.first_ns), "to": timestamp_or_none(counted.last_ns)},
+        "filter": None if meta.query is None else _filter_record(meta.query),
+        total_key: counted.total,
+        counts_key: dict(sorted(counted.by_type.items())),
+        "older_events_dropped": meta.dropped_events,
+        "complete": meta.is_complete,
+        "gaps": [gap.record() for gap in meta.gaps],
+        "not_recorded": [span_record(span) for span in meta.unrecorded],
+        "notes": notes_record(meta.notes),
+        "quality": dict(meta.quality),
+    }
+
+
+def missing_periods(meta: ExportMetadata) -> list[tuple[EpochNs, str]]:
+    """Return the start and description of each gap, oldest first, excluding reported node downtime."""
+    periods = [(span.since_ns, span.reason_text) for span in meta.unrecorded]
+    for gap in meta.gaps:
+        is_replayed = gap.lost == 0  # the gateway resent the missed messages after the reconnect
+        if not is_replayed and gap not in meta.downtime_gaps:
+            phrase = ": ".join(filter(None, (gap.observer, gap.summary("gap"))))
+            periods.append((gap.since_ns, phrase))
+    return sorted(periods)
+
+
+def gap_warning(meta: ExportMetadata, zone: Zone) -> str:
+    """Return sentences about the data that an export lacks, with the time and reason of the first gap; "" if none."""
+    sentences = []
+    if gaps := missing_periods(meta):
+        since_ns, reason = gaps[0]
+        first = f"at {date_time_text(since_ns, zone)} ({sanitize_line(reason)})"
+        if len(gaps) == 1:
+            sentences.append(f"The export has a gap {first}.")
+        else:
+            count = plural(len(gaps), "gap")
+            sentences.append(f"The export has {count}, the first {first}. A JSON export lists them all.")
+    if meta.dropped_events:
+        sentences.append(f"Retention had deleted {plural(meta.dropped_events, 'older event')}.")
+    return " ".join(sentences)
+
+
+def _filter_record(query: Query) -> dict[str, object]:
+    """Return the filter as a JSON object. Null means that the filter has no such condition."""
+    event_filter = query.filter
+    severities = None
+    if event_filter.severities is not None:
+        severities = [severity.name.lower() for severity in sorted(event_filter.severities)]
+
+    record: dict[str, object] = {
+        "kinds": sorted(query.listed_kinds),
+        "types": None if event_filter.types is None else sorted(event_filter.types),
+        "hidden_types": sorted(event_filter.hidden_types),
+        "text": event_filter.text,
+        "hidden_text": event_filter.hidden_text,
+        "pattern": event_filter.pattern,
+        "severities": severities,
+        "nodes": None if event_filter.nodes is None else sorted(event_filter.nodes),
+        "hidden_nodes": sorted(event_filter.hidden_nodes),
+        "gateways": None if event_filter.observers is None else sorted(event_filter.observers),
+        "hidden_gateways": sorted(event_filter.hidden_observers),
+        "since": timestamp_or_none(event_filter.since_ns),
+        "until": timestamp_or_none(event_filter.until_ns),
+    }
+    if query.keys is not None:
+        record["selected_rows"] = len(query.keys)
+    return record
+
+
+def span_record(span: MissingSpan) -> dict[str, object]:
+    """Return a period that was not recorded as a JSON object.
+
+    The keys are `since` and `until` (RFC 3339 in UTC), `reason` (`MissingSpan.reason`, not the text for users) and
+    `lost` (the minimum number of missing observations; 0 if unknown).
+    """
+    return {
+        "since": timestamp_or_none(span.since_ns),
+        "until": timestamp_or_none(span.until_ns),
+        "reason": span.reason,
+        "lost": span.lost,
+    }
+
+
+def notes_record(notes: Sequence[Note]) -> list[dict[str, object]]:
+    """Return one JSON object per note, in the given order, with times in RFC 3339 in UTC.
+
+    The keys are `at` (the time that the note is about), `until` (the end of its range; None for a single point in
+    time), `text` (can be empty) and `written_at` (when the user wrote the note).
+    """
+    return [
+        {
+            "at": timestamp_or_none(note.at_ns),
+            "until": timestamp_or_none(note.until_ns),
+            "text": note.text,
+            "written_at": timestamp_or_none(note.written_ns),
+        }
+        for note in notes
+    ]
+
+
+def _gateway_record(observer: ObserverState, state: ClusterState) -> dict[str, object]:
+    counters = observer.traffic.counters
+    offset_ns = observer.traffic.clock_offset_ns
+    return {
+        "node_id": observer.node,
+        "protocol": observer.capabilities.dialect or None,
+        "messages": observer.traffic.messages,
+        "by_type": dict(sorted(counters.by_type.items())),
+        "lost": observer.traffic.lost if observer.capabilities.numbers_messages else None,
+        "lost_estimated": counters.missed_statuses if _estimates_losses(observer) else None,
+        "malformed": observer.traffic.malformed,
+        "unknown": counters.unknown,
+        "partially_parsed": counters.partly_parsed,
+        "out_of_order": counters.out_of_order,
+        "clock_offset_ms": None if offset_ns is None else round(offset_ns / NS_PER_MS, 3),
+        "gaps": _count_gaps(observer, state),
+        "pushed": counters.pushed,
+        "derived": counters.inferred,
+        "confirmed": counters.confirmed,
+        "rest_responses": counters.rest_responses,
+        "rest_errors": counters.rest_failures,
+    }
+
+
+def _count_gaps(observer: ObserverState, state: ClusterState) -> int:
+    return sum(gap.observer == observer.name for gap in state.gaps)
+
+
+def merged_quality(states: Sequence[ClusterState]) -> dict[str, Any]:
+    """Return the message counts of several sessions as a JSON object.
+
+    Args:
+        states: The last state of each session, oldest first.
+
+    Returns:
+        The totals `malformed`, `lost` and `lost_estimated`, and under `gateways` the figures by gateway name. Counts
+        are added up; of other values, the last known one is used. None means unknown.
+    """
+    gateways: dict[str, Mapping[str, Any]] = {}
+    for state in states:
+        for name, observer in state.observers.items():
+            counts = _gateway_record(observer, state)
+            gateways[name] = _add_counts(gateways[name], counts) if name in gateways else counts
+
+    traffics = [observer.traffic for state in states for observer in state.observers.values()]
+    return {
+        "malformed": sum(traffic.malformed for traffic in traffics),
+        "lost": sum(traffic.lost for traffic in traffics),
+        "lost_estimated": sum(traffic.counters.missed_statuses for traffic in traffics),
+        "gateways": gateways,
+    }
+
+
+def _add_counts(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str, Any]:
+    merged: dict[str, Any] = {}
+    for key, new in after.items():
+        old = before[key]
+        if new is None:
+            merged[key] = old
+        elif old is None or key in _NOT_COUNTS:
+            merged[key] = new
+        elif isinstance(new, dict):
+            merged[key] = dict(sorted((Counter(old) + Counter(new)).items()))
+        else:
+            merged[key] = old + new
+    return merged
+
+
+def _estimates_losses(observer: ObserverState) -> bool:
+    """Return whether missing statuses are counted: the server streams them at a fixed rate, without numbers."""
+    return observer.capabilities.has_topics and not observer.capabilities.pushes_changes
+
+
+def quality_lines(state: ClusterState) -> list[str]:
+    """Return one line per gateway that sent anything: what was received, lost and inferred."""
+    return [
+        _quality_line(observer, state)
+        for observer in state.observers.values()
+        if observer.traffic.messages or observer.traffic.counters.rest_responses
+    ]
+
+
+def _quality_line(observer: ObserverState, state: ClusterState) -> str:
+    counters = observer.traffic.counters
+    name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
+
+    parts = [plural(observer.traffic.messages, "message")]
+    if observer.capabilities.numbers_messages:
+        parts.append(f"{observer.traffic.lost} dropped")
+    elif _estimates_losses(observer):
+        parts.append(f"about {counters.missed_statuses} dropped")
+
+    for count, words in (
+        (observer.traffic.malformed, "malformed"),
+        (counters.unknown, "of unknown type"),
+        (counters.partly_parsed, "partially parsed"),
+        (counters.out_of_order, "out of order"),
+    ):
+        if count:
+            parts.append(f"{count} {words}")
+    gaps = _count_gaps(observer, state)
+    if gaps:
+        parts.append(plural(gaps, "gap"))
+
+    if observer.capabilities.has_topics:  # otherwise all messages are responses, and all changes are inferred
+        parts.append(plural(counters.pushed, "notification"))
+        if counters.inferred:
+            parts.append(f"{plural(counters.inferred, 'change')} inferred")
+        if counters.rest_responses:
+            parts.append(plural(counters.rest_responses, "REST response"))
+
+    if observer.traffic.clock_offset_ns is not None:
+        offset_ms = round(observer.traffic.clock_offset_ns / NS_PER_MS)
+        parts.append(f"clock skew {signed_text(latency_text, offset_ms)}")
+    return f"{name}: " + ", ".join(parts)

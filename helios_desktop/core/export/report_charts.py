@@ -1,0 +1,579 @@
+"""The charts of a report: leader lanes, graphs and numbered marks on one time axis.
+
+Horizontal positions are percentages of the time range, so that a chart fits any width while its text keeps its
+size. The memory that it uses does not grow with the length of the recording.
+"""
+
+import math
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from itertools import accumulate, pairwise
+from typing import Final, NamedTuple
+
+import numpy as np
+from msgspec import structs
+
+from helios_desktop.core.cluster.history.series import Array, Sampled, SeriesKey
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.report_summary import RangeSummary
+from helios_desktop.core.graphs.bands import Band, bands
+from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
+from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
+from helios_desktop.core.graphs.lanes import LaneData, LaneSegment
+from helios_desktop.core.graphs.periods import GraphPeriod, SeriesSource, senders_of
+from helios_desktop.core.graphs.samples import Samples, usual_value, values_at
+from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
+from helios_desktop.core.model.formatting import TimeFormatter, duration_text
+from helios_desktop.core.model.member_colours import MemberColour, member_colours
+from helios_desktop.core.model.observation import STATUS_PERIOD_S
+from helios_desktop.core.model.times import RangeNs, RangeS
+from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, unusual_spans
+from helios_desktop.core.timeline.incident_description import IncidentDescription
+from helios_desktop.core.timeline.row import Row
+from helios_protocol.timestamps import NS, EpochNs
+
+COLUMNS: Final = 600
+MAX_LANES: Final = 20
+GRAPH_WIDTH: Final = 1_000
+GRAPH_HEIGHT: Final = 100
+"""These are the units of a path, which is stretched to the width and height of its graph."""
+MAX_CURVES: Final = 60
+_MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
+"""No line connects samples that are further apart, also if their series has no break there."""
+_NAME_GAP: Final = 16
+_MAX_SENDERS: Final = 100
+"""With more changes of the sender, their colours cannot be told apart."""
+_MAX_LINES: Final = 9
+_BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
+_MAX_TICKS: Final = 8
+_MIN_WIDTH: Final = 0.15
+"""A shorter bar gets this width in percent."""
+_LETTER_WIDTH: Final = 0.9
+"""A letter of a bar is about this wide, in percent. In a narrower page, the style sheet hides what does not fit."""
+
+
+def percent(at_ns: EpochNs, span: RangeNs) -> float:
+    """Return the position of `at_ns` in `span` (start, end), limited to 0 to 100."""
+    return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
+
+
+class AxisLabel(NamedTuple):
+    """A label of the time axis, at `x` percent of the width."""
+
+    x: float
+    text: str
+
+
+def axis_ticks(span: RangeNs, clock: TimeFormatter) -> list[AxisLabel]:
+    """Return the labels of the time axis, at round times of the report's zone.
+
+    `span` is the start and the end of the axis. `clock` supplies the zone.
+    """
+    since_s = span[0] / NS
+    until_s = span[1] / NS
+    labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
+    ticks = [AxisLabel(round(percent(round(at_s * NS), span), 2), text) for at_s, text in labels.items()]
+    return [tick for tick in ticks if 3 <= tick.x <= 97]
+
+
+# --- Lanes ------------------------------------------------------------------------------------------------------------
+
+
+@dataclass(slots=True)
+class Bar:
+    """A part of a lane, or a shade of the graphs.
+
+    Attributes:
+        kind: A `PartKind`, "tint", "stop" or "hatch".
+        x: The left edge, in percent of the chart's width.
+        width: The width, in percent.
+        text: The visible label, or "".
+        title: The tooltip.
+    """
+
+    kind: str
+    x: float
+    width: float
+    text: str
+    title: str
+
+
+def _periods(summary: RangeSummary) -> Iterator[GraphPeriod]:
+    for part in summary.sessions:
+        yield GraphPeriod(
+            since_ns=part.since_ns,
+            until_ns=part.until_ns,
+            state=structs.replace(part.end, role_spans=part.roles),
+            series={},
+        )
+
+
+def _lane(parts: Iterable[LaneSegment], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
+    """Return the bars of a lane. Of those of one kind that begin in the same place, only the last is kept."""
+    places = {(part.kind, percent(part.since_ns, span) // _MIN_WIDTH): part for part in parts}
+    return [_bar(part, span, clock) for part in places.values()]
+
+
+def _bar(part: LaneSegment, span: RangeNs, clock: TimeFormatter) -> Bar:
+    since_ns = max(part.since_ns, span[0])
+    until_ns = min(part.until_ns, span[1])
+    x, width = _place(since_ns, until_ns, span)
+    text = next((label for label in part.labels if (len(label) + 1) * _LETTER_WIDTH <= width), "")
+
+    title = f"{part.text}, {clock.time(since_ns)} to {clock.time(until_ns)}"
+    if part.rows:  # a fault has one duration, that of its row
+        title += "".join(f"\n{row.text} {row.duration}".rstrip() for row in part.rows[:_MAX_LINES])
+    else:
+        title += f", {duration_text(until_ns - since_ns)}"
+    return Bar(part.kind, x=x, width=width, text=text, title=title)
+
+
+def _place(since_ns: int, until_ns: int, span: RangeNs) -> tuple[float, float]:
+    """Return the left edge and the width of a bar, in percent."""
+    x = min(percent(since_ns, span), 100 - _MIN_WIDTH)
+    width = max(percent(until_ns, span) - x, _MIN_WIDTH)
+    return round(x, 2), round(width, 2)
+
+
+# --- Graphs -----------------------------------------------------------------------------------------------------------
+
+
+class Curve:
+    """A line with its minimum and maximum per column, so that it shows every peak.
+
+    Args:
+        span: Start and end of the time range. It is divided into `COLUMNS` columns.
+
+    Attributes:
+        samples: How many samples within the range were added.
+        first: The first sample of each column. Unlike the extremes, these show what is usual.
+    """
+
+    def __init__(self, span: RangeNs) -> None:
+        self._span = span
+        self._last_s = -math.inf
+        self.samples = 0
+        self._low = np.full(COLUMNS, np.inf)
+        self._high = np.full(COLUMNS, -np.inf)
+        self._held = np.full(COLUMNS, np.nan)
+        self.first = np.zeros(COLUMNS)
+        self._is_connected = np.zeros(COLUMNS, dtype=np.bool_)
+
+    @property
+    def low(self) -> Array:
+        """The minimum of each column; infinity for an empty column."""
+        return np.asarray(np.fmin(self._low, self._held))
+
+    @property
+    def high(self) -> Array:
+        """The maximum of each column; minus infinity for an empty column."""
+        return np.asarray(np.fmax(self._high, self._held))
+
+    @property
+    def columns(self) -> list[int]:
+        """The indices of the columns (equal slices of the time range) that have at least one sample, ascending."""
+        return list(map(int, np.flatnonzero(np.isfinite(self.low))))
+
+    def add(self, times_s: Array, values: Array, breaks_s: Array, max_gap_s: float = _MAX_GAP_S) -> None:
+        """Add samples that follow those added before. Samples outside of the time range are ignored.
+
+        Args:
+            times_s: The times in seconds since the epoch, ascending.
+            values: One value per time.
+            breaks_s: The times of the samples that begin a new line.
+            max_gap_s: A longer time between two samples also begins a new line.
+        """
+        since_s = self._span[0] / NS
+        until_s = self._span[1] / NS
+        is_within = (times_s >= since_s) & (times_s < until_s) & (times_s > self._last_s)
+        times_s = times_s[is_within]
+        values = values[is_within]
+        if not len(times_s):
+            return
+
+        self.samples += len(times_s)
+        is_connected = np.diff(times_s, prepend=self._last_s) <= max_gap_s
+        is_connected &= ~np.isin(times_s, breaks_s)
+        self._last_s = float(times_s[-1])
+
+        columns = ((times_s - since_s) / (until_s - since_s) * COLUMNS).astype(np.int64)
+        is_first = np.isinf(self._low[columns]) & (np.diff(columns, prepend=-1) > 0)
+        self._is_connected[columns[is_first]] = is_connected[is_first]
+        self.first[columns[is_first]] = values[is_first]
+        np.minimum.at(self._low, columns, values)
+        np.maximum.at(self._high, columns, values)
+
+    def hold(self, state: Sampled, until_s: float) -> None:
+        """Fill the columns in which a gauge or a total holds, up to `until_s`. A later call corrects them."""
+        starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
+        is_covered = (starts_s >= state.times_s[0]) & (starts_s < until_s)
+        self._held[is_covered] = values_at(state, starts_s[is_covered])
+
+    def end_line(self) -> None:
+        """Break the curve, so that the next sample is not connected to the previous sample."""
+        self._last_s = -math.inf
+
+    def extremes(self) -> Samples:
+        """Return two samples for each time slice in `columns`: its minimum, then its maximum.
+
+        Both samples have the time of the middle of the slice, in seconds since the epoch.
+        """
+        columns = np.array(self.columns)
+        times_s = self._span[0] / NS + (columns + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
+        return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[columns].ravel(), np.empty(0))
+
+    def usual(self, unusual: Sequence[RangeS]) -> float | None:
+        """Return the `usual_value` outside of these times."""
+        columns = self.columns
+        times_s = self.extremes().times_s[::2]
+        is_held = np.isfinite(self._held)
+        values = np.where(is_held, self._held, self.first)[columns]
+        is_connected = self._is_connected[columns] & ~is_held[columns]  # a held value counts only for its column
+        return usual_value(Samples(times_s, values, times_s[~is_connected]), unusual)
+
+    def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: RangeS = (0, math.inf)) -> str:
+        """Return the `d` attribute of an SVG path, with x from 0 to `GRAPH_WIDTH`; "" without samples.
+
+        Args:
+            y_of: Returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`.
+            is_stepped: Connect the columns with steps instead of slopes.
+            within: Only this time is drawn, in epoch seconds.
+        """
+        lows = self.low
+        highs = self.high
+        is_connected = self._is_connected | np.isfinite(self._held)
+        first, end = ((at_s * NS - self._span[0]) / (self._span[1] - self._span[0]) * COLUMNS for at_s in within)
+
+        commands: list[str] = []
+        for column in self.columns:
+            if not first < column + 1 <= end:
+                continue
+            x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
+            low = y_of(lows[column])
+            high = y_of(highs[column])
+            if not commands or not is_connected[column]:
+                move = "M"
+            elif is_stepped:
+                move = f"H{x:.1f}L"
+            else:
+                move = "L"
+            stroke = f"V{high:.1f}" if high < low - 0.05 else "h0.1"
+            commands.append(f"{move}{x:.1f} {low:.1f}{stroke}")
+        return "".join(commands)
+
+
+Lines = list[tuple[GraphLine, Curve]]
+
+
+class Curves:
+    """Collects the lines of some graphs within a time range.
+
+    Args:
+        span: Start and end of the range.
+        keys: The `GraphDefinition.key` of each graph, in display order.
+    """
+
+    def __init__(self, span: RangeNs, keys: Sequence[str]) -> None:
+        self.span = span
+        self.keys = keys
+        self._curves: dict[SeriesKey, Curve] = {}
+        self._last_keys: set[SeriesKey] = set()
+        self.senders = set(senders_of(()))
+
+    def add(self, store: SeriesSource, until_ns: EpochNs, *, is_new_run: bool = False) -> None:
+        """Add the samples that the chosen graphs need. Call it once per block of samples, oldest first.
+
+        Args:
+            store: The samples of the block.
+            until_ns: The end of its run, beyond which no value holds.
+            is_new_run: The monitor was started again before this block, so no line leads to it.
+        """
+        if is_new_run:
+            for curve in self._curves.values():
+                curve.end_line()
+
+        keys = set(store.keys())
+        needed_keys = set[SeriesKey]()
+        if keys != self._last_keys:
+            self._last_keys = keys
+            for definition in self._definitions(keys):
+                needed_keys.update(line.key for line in definition.lines(keys, ClusterState()))
+
+        for key in sorted(keys):
+            if key in needed_keys and key not in self._curves and len(self._curves) < MAX_CURVES:
+                self._curves[key] = Curve(self.span)
+            if key in self._curves and (series := store.get(key)) is not None:
+                max_gap_s = math.inf if series.ends_s else _MAX_GAP_S  # its samples say how long they hold
+                self._curves[key].add(series.times_s, series.values, series.breaks_s, max_gap_s)
+                if key.is_state:
+                    self._curves[key].hold(series, until_ns / NS)
+        self.senders.update(senders_of([store]))
+
+    def graphs(self, state: ClusterState) -> Iterator[tuple[GraphDefinition, Lines]]:
+        """Yield (definition, its (line, curve) pairs) for each graph that has data. `state` supplies the lines' names.
+
+        Latency without percentiles has a graph per kind of RPC.
+        """
+        curves = {key: curve for key, curve in self._curves.items() if curve.columns}
+        for definition in self._definitions(curves):
+            lines = [(line, curves[line.key]) for line in definition.lines(curves, state) if line.key in curves]
+            if lines:
+                yield definition, lines
+
+    def _definitions(self, series: Collection[SeriesKey]) -> list[GraphDefinition]:
+        definitions = source_graphs(series)
+        return [definition for key in self.keys for definition in definitions if definition.key == key]
+
+
+def y_on(axis: AxisRange, value: float) -> float:
+    """Return the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
+    return round(GRAPH_HEIGHT * (1 - axis.share(value)), 2)
+
+
+@dataclass(slots=True)
+class DrawnLine:
+    """A line of a graph in the report.
+
+    Attributes:
+        name: The label; "" if an earlier line has the same name.
+        path: The SVG path.
+        y: The position of the label, from 0 at the top to `GRAPH_HEIGHT`.
+        colour: The member's colour, or grey for a minimum or maximum; None for other lines.
+    """
+
+    name: str
+    path: str
+    y: float
+    colour: MemberColour | None
+
+
+class ReportGraph(NamedTuple):
+    """One graph, ready for the template. Positions go from 0 at the top to `GRAPH_HEIGHT`.
+
+    Attributes:
+        title: The name of the graph.
+        extreme: The value beside the graph, such as `1.8 s`.
+        word: "peak", "lowest" or "".
+        usual: The detail of that value, such as `usually 4.6 ms`.
+        lines: The lines with their labels.
+        ticks: Position and label of each tick of the value axis.
+        threshold: Position and label of the warning threshold; None unless a line exceeds it.
+        is_log: Whether the scale is logarithmic.
+    """
+
+    title: str
+    extreme: str
+    word: str
+    usual: str
+    lines: Sequence[DrawnLine]
+    ticks: Sequence[tuple[float, str]]
+    threshold: tuple[float, str] | None
+    is_log: bool
+
+
+def graph(
+    definition: GraphDefinition,
+    lines: Lines,
+    span: RangeNs,
+    colours: Mapping[str, MemberColour],
+    during: RangeNs | None,
+    affected: tuple[str, ...] = (),
+    *,
+    unusual: Sequence[RangeS] = (),
+    senders: Sequence[tuple[float, str]] = ((0, ""),),
+) -> ReportGraph:
+    """Lay out one graph of the report.
+
+    Args:
+        definition: What the graph shows.
+        lines: Its lines, as `Curves.graphs` yields them.
+        span: Start and end of the time axis.
+        colours: The colours by member name.
+        during: Start and end of the incident whose extreme is shown; None for the peak of the whole range.
+        affected: The members of that incident, whose lines are preferred for the extreme.
+        unusual: The times that *usually* leaves out.
+        senders: The result of `senders_of`.
+    """
+    names = list(dict.fromkeys(line.name for line, _ in lines))[:_MAX_LINES]  # a member can have several series
+    lines = [(line, curve) for line, curve in lines if line.name in names and line.is_drawn]
+    row = _graph_row(definition, lines, span, during, affected)
+    axis = row.axis
+
+    read_lines = [visible.line for visible in row.read_lines]
+    main_lines = [(line, curve) for line, curve in lines if line in read_lines] or lines
+    reading = row.extreme() or GraphReading()
+    candidates = [(line, curve) for line, curve in main_lines if line.name == reading.line] or main_lines
+    worst_line, worst_curve = max(candidates, key=lambda pair: pair[1].high.max())
+    if during is None and not worst_line.key.is_bound:
+        reading = GraphReading(definition.value_text(worst_curve.high.max()), extreme="peak")
+    if reading.extreme:
+        usual = worst_curve.usual(unusual)
+        extreme = worst_curve.high.max() if reading.point is None else reading.point[1]
+        detail = "" if usual is None else f"usually {definition.usual_text(usual, extreme)}"
+        word = f"{reading.extreme} in the incident" if during else reading.extreme
+        reading = reading._replace(detail=detail, extreme=word)
+
+    is_high = max(curve.high.max() for _line, curve in main_lines) > definition.threshold > axis.low
+    return ReportGraph(
+        title=definition.title,
+        extreme=reading.value,
+        word=reading.extreme,
+        usual=reading.detail,
+        lines=_drawn_lines(lines, axis, colours, senders, is_stepped=definition.is_stepped),
+        ticks=[(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(definition.quantity.tick, 5)],
+        threshold=(y_on(axis, definition.threshold), definition.threshold_text) if is_high else None,
+        is_log=axis.is_log,
+    )
+
+
+def _graph_row(
+    definition: GraphDefinition, lines: Lines, span: RangeNs, during: RangeNs | None, affected: tuple[str, ...]
+) -> GraphRow:
+    """Load the extremes of the curves into the window's model of a graph, which computes the axis and the reading."""
+    focus_s = None
+    if during is not None:
+        half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2  # the extremes are in the middle of their columns
+        focus_s = during[0] / NS - half_column_s, during[1] / NS + half_column_s
+
+    state = ClusterState()
+    period = GraphPeriod(*span, state, series={line.key: curve.extremes() for line, curve in lines})
+    row = GraphRow(replace(definition, lines=lambda _keys, _state: [line for line, _curve in lines]))
+    row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, focus_s=focus_s, affected=affected))
+    return row
+
+
+def _drawn_lines(
+    lines: Lines,
+    axis: AxisRange,
+    colours: Mapping[str, MemberColour],
+    senders: Sequence[tuple[float, str]],
+    *,
+    is_stepped: bool,
+) -> list[DrawnLine]:
+    """Return the paths with their labels. A line with a sender is drawn in pieces, each in its sender's colour."""
+    y_of = partial(y_on, axis)
+    pieces: list[DrawnLine] = []
+    for line, curve in lines:
+        owners = senders if line.has_sender else [(0, line.name)]
+        stretches = list(pairwise([*owners, (math.inf, "")]))
+        for (since_s, node), (until_s, _next_node) in reversed(stretches):  # the newest piece gets the label
+            colour = _BOUND_COLOUR if line.key.is_bound else colours.get(node)
+            if line.has_sender:
+                colour = (colour or _BOUND_COLOUR)._replace(stroke="dashed" if line.is_total else "solid")
+            name = "" if any(piece.name == line.name for piece in pieces) else line.name
+            if path := curve.path(y_of, is_stepped=is_stepped, within=(since_s, until_s)):
+                pieces.append(DrawnLine(name, path, y_of(curve.high[curve.columns[-1]]), colour))
+
+    named_pieces = sorted((piece for piece in pieces if piece.name), key=lambda piece: piece.y)
+    positions = spread([piece.y for piece in named_pieces], _NAME_GAP)
+    for piece, y in zip(named_pieces, positions, strict=True):
+        piece.y = y
+    return pieces
+
+
+def spread(positions: Sequence[float], gap: float) -> list[float]:
+    """Return new positions for labels, in the same order, so that the labels do not overlap.
+
+    Args:
+        positions: The preferred positions in ascending order, in percent. No result exceeds 100.
+        gap: The minimum distance between adjacent labels, in percent.
+    """
+    moved = list(accumulate(positions, lambda before, position: max(position, before + gap)))
+    return [round(min(position, 100 - gap * (len(moved) - 1 - number)), 2) for number, position in enumerate(moved)]
+
+
+# --- Charts -----------------------------------------------------------------------------------------------------------
+
+
+class Chart(NamedTuple):
+    """The data for a chart in the HTML report: lanes and graphs on one time axis.
+
+    Attributes:
+        lanes: (name, bars) rows that show states over time: one per member, and possibly "No writes".
+        more_lanes: The number of members left out beyond `MAX_LANES`.
+        graphs: The graphs that have data.
+        shades: The lesser faults, the outages and the times without data.
+        ticks: The labels of the time axis.
+    """
+
+    lanes: Sequence[tuple[str, Sequence[Bar]]]
+    more_lanes: int
+    graphs: Sequence[ReportGraph]
+    shades: Sequence[Bar]
+    ticks: Sequence[AxisLabel]
+
+
+def chart(
+    summary: RangeSummary,
+    curves: Curves,
+    clock: TimeFormatter,
+    description: IncidentDescription | None,
+    rows: Sequence[Row] = (),
+) -> Chart:
+    """Lay out the lanes and graphs of a time range.
+
+    Args:
+        summary: Supplies the roles, outages and gaps.
+        curves: The filled curves, whose `span` is the range of the chart.
+        clock: Formats the times.
+        description: The incident whose moments and faults are marked; None for an overview.
+        rows: The result of `Timeline.periods`.
+    """
+    span = curves.span
+    periods = list(_periods(summary))
+    faults = [bar for bar in fault_bars(rows) if bar.overlaps(*span)]
+    lane_data = LaneData(periods, faults, TimeScale(*span, COLUMNS))
+    nodes = lane_data.nodes
+    lanes = [(node, _lane(lane_data.of_node(node), span, clock)) for node in nodes[:MAX_LANES]]
+
+    missing = (Band(gap.since_ns, gap.until_ns) for gap in summary.missing)
+    all_bands = [*missing, *bands(periods, *span)]
+
+    colours = member_colours(summary.end.all_colour_slots, nodes)
+    during = None if description is None else description.span_ns
+    affected = () if description is None else description.incident.nodes
+    senders = sorted(curves.senders) if len(curves.senders) <= _MAX_SENDERS else senders_of(())
+    graphs = [
+        graph(definition, lines, span, colours, during, affected, unusual=unusual_spans(rows), senders=senders)
+        for definition, lines in curves.graphs(summary.end)
+    ]
+
+    return Chart(
+        lanes=lanes,
+        more_lanes=max(0, len(nodes) - MAX_LANES),
+        graphs=graphs,
+        shades=_tints(faults, span) + _shades(all_bands, span, clock),
+        ticks=axis_ticks(span, clock),
+    )
+
+
+def _tints(faults: Iterable[FaultBar], span: RangeNs) -> list[Bar]:
+    """Return the amber bands of the lesser faults, one per place."""
+    places = {_place(bar.since_ns, bar.until_ns or span[1], span): bar for bar in faults if not bar.is_critical}
+    return [Bar("tint", x=x, width=width, text="", title=bar.row.text) for (x, width), bar in places.items()]
+
+
+def _shades(all_bands: Sequence[Band], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
+    """Return the times without data or without writes. Of those in the same place, only the longest is kept."""
+    bars: dict[tuple[str, int, int], Bar] = {}
+    for band in sorted(all_bands, key=lambda band: band.until_ns - band.since_ns):
+        if band.outage is None:
+            since_ns = band.since_ns
+            until_ns = band.until_ns
+            kind = "hatch"
+            text = ""
+            title = "no data"
+        elif band.proved_ns is not None:
+            since_ns, until_ns = band.proved_ns
+            kind = "stop"
+            text = band.outage.text
+            title = f"{clock.time(band.outage.began_ns.latest)}: {band.outage.phrase}"
+        else:
+            continue
+
+        if since_ns < span[1] and until_ns >= span[0]:
+            x, width = _place(since_ns, until_ns, span)
+            place = kind, round(x / _MIN_WIDTH), round(width / _MIN_WIDTH)
+            bars[place] = Bar(kind, x=x, width=width, text=text, title=title)
+    return [bars[place] for place in sorted(bars)]

@@ -1,0 +1,140 @@
+"""Reads a time range of a recording for a report.
+
+Incidents and events come from the index of the recording, and graphs from its checkpoints. Only what follows the last
+checkpoint before a time of interest is folded again.
+"""
+
+import dataclasses
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.export import report_summary
+from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_charts import Curves
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
+from helios_desktop.core.graphs.query import recorded_runs, series_of
+from helios_desktop.core.journal.copying import TimeSlice, split_at_holes, time_slices
+from helios_desktop.core.journal.files import opened
+from helios_desktop.core.journal.manifest import Manifest, compute_manifest
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter, TimeWindow
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.recordings.reprocess import slice_start
+from helios_desktop.core.recordings.seek import all_roles
+from helios_protocol.timestamps import EpochNs
+
+MAX_INCIDENT_EVENTS: Final = 10_000
+_SESSIONS_SHARE: Final = 0.2
+_SAMPLES_SHARE: Final = 0.7
+"""Reading the sessions and the samples takes these shares of the progress bar."""
+
+
+@dataclasses.dataclass(frozen=True)
+class RecordedRange:
+    """The recorded part of a time range, as `read_range` yields it.
+
+    Attributes:
+        reader: The file, which is open only within the `with` block.
+        manifest: The description of the whole file.
+        span: Start and excluded end. It is never empty, even if nothing was recorded.
+        summary: The sessions, gaps and incidents in the range.
+    """
+
+    reader: JournalReader
+    manifest: Manifest
+    span: RangeNs
+    summary: RangeSummary
+
+    def fill(self, curves: Sequence[Curves], job: Job) -> None:
+        """Read the samples of this range from the file. It blocks; call it within the `with` block of `read_range`.
+
+        Args:
+            curves: The collectors to which the samples are added.
+            job: Receives the progress, and can cancel the reading.
+
+        Raises:
+            ExportCancelled: The job was cancelled. If that interrupts SQLite, it is `CancelledError`.
+        """
+        runs = recorded_runs(self.reader, *self.span)
+        blocks = [(run.until_ns, *numbered) for run in runs for numbered in enumerate(run.blocks)]
+        for done, (until_ns, place_in_run, block) in enumerate(blocks, 1):
+            series, _is_reduced = series_of(reversed(block()))
+            for graph in curves:
+                graph.add(series, until_ns, is_new_run=place_in_run == 0)
+            job.update(_SESSIONS_SHARE + _SAMPLES_SHARE * done / len(blocks))
+
+
+@contextmanager
+def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None, job: Job) -> Iterator[RecordedRange]:
+    """Open a file for the length of a `with` block, and summarise a time range.
+
+    Args:
+        source: The journal or recording.
+        since_ns: The start; None for the start of the recording.
+        until_ns: The end, which is excluded; None for the end of the recording.
+        job: Receives the progress, and can cancel the reading.
+
+    Raises:
+        RecordingError: The file cannot be read.
+        ExportCancelled: The job was cancelled.
+    """
+    with opened(source) as reader, reader.snapshot():
+        manifest = compute_manifest(reader)
+        span = _recorded_range(manifest, since_ns, until_ns)
+        missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
+        parts = [part for whole in time_slices(reader, TimeWindow(*span)) for part in split_at_holes(reader, whole)]
+        sessions = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
+        job.update(_SESSIONS_SHARE)
+        yield RecordedRange(reader, manifest, span, report_summary.summarize_range(sessions, missing))
+
+
+def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> RangeNs:
+    """Return the recorded part of the requested range. It is never empty, because positions are relative to it."""
+    if manifest.first_ns is None or manifest.last_ns is None:
+        first_ns = since_ns or until_ns or time.time_ns()
+        return first_ns, max(first_ns, until_ns or first_ns) + 1
+    first_ns = manifest.first_ns if since_ns is None else max(since_ns, manifest.first_ns)
+    end_ns = manifest.last_ns + 1 if until_ns is None else min(until_ns, manifest.last_ns + 1)
+    if end_ns > first_ns:
+        return first_ns, end_ns
+    requested_ns = first_ns if since_ns is None else since_ns
+    return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
+
+
+def _read_session(reader: JournalReader, part: TimeSlice, span: RangeNs, *, is_last: bool, job: Job) -> RecordedPart:
+    """Return the session of one part."""
+    begin = slice_start(reader, part, job.step)
+    after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
+    # If the run continues after the range, its last state is valid until the end of the range.
+    until_ns = span[1] if is_last and not part.is_ended else part.last_ns
+
+    events: list[Event] = []
+    incident_filter = EventFilter(types=INCIDENT_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
+    for block in Search(reader, incident_filter).events():
+        # Without the raw messages, which need much more memory than the rest.
+        events += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
+        read_until_ns = events[-1].at_ns if events else part.first_ns
+        job.update(_SESSIONS_SHARE * max(0, read_until_ns - span[0]) / (span[1] - span[0]))
+        if len(events) >= MAX_INCIDENT_EVENTS:
+            break
+
+    since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
+    is_cut = len(events) >= MAX_INCIDENT_EVENTS
+    roles = all_roles(reader, part.run, part.first_ns, after.state)
+    return RecordedPart(
+        since_ns=since_ns,
+        until_ns=until_ns,
+        begin=begin.state,
+        end=after.state,
+        events=events,
+        roles=roles,
+        is_cut=is_cut,
+    )

@@ -1,0 +1,392 @@
+"""How a report and a Markdown export begin: a title, the impact, the cause, the state at the end, and the notes.
+
+It follows from the timeline's rows, so it agrees with the table below it. It is read later, so even an incident that
+lasts is in the past tense.
+"""
+
+from collections.abc import Iterator, Sequence
+from datetime import tzinfo
+from operator import attrgetter
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.incidents.faults import covered_ns
+from helios_desktop.core.cluster.incidents.rows import can_affect_writes
+from helios_desktop.core.cluster.incidents.title import parts_of, phrase
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import sanitize_line
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import TimeFormatter, age_text, count_text, duration_range_text
+from helios_desktop.core.model.health import ClusterHealth, Health, Writes
+from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, EndReason, Fault, Incident, Outage, nodes_of
+from helios_desktop.core.model.text_utils import as_sentence, capitalized, members_text
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.timeline.derived_rows import SHORTEST_GAP_NS
+from helios_desktop.core.timeline.fault_rows import missing_voters
+from helios_desktop.core.timeline.historical_health import UNSEEN_TYPES, doubts, fault_phrases, is_trouble
+from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
+from helios_desktop.core.timeline.row import Row
+from helios_desktop.core.timeline.timeline import Timeline
+from helios_protocol.sorting import sorted_names
+from helios_protocol.timestamps import NS
+
+_MAX_LISTED: Final = 3
+"""Further interruptions and incidents are summed up, so that the opening fits on one screen."""
+_MAX_NOTES: Final = 5
+_DATA_TITLES: Final = {
+    "data_lost": "Data was lost",
+    "split_brain": "Writes may have been lost",
+    "data_differs": "Data differed between members",
+}
+"""These causes matter more than any outage. The worst comes first."""
+
+
+class ExportSummary(NamedTuple):
+    """The summary of a time range, as plain text with the full names of the nodes.
+
+    Attributes:
+        title: The worst thing that happened, without a full stop.
+        paragraphs: The sentences by their label, such as `Cause`. None is empty.
+    """
+
+    title: str
+    paragraphs: dict[str, str]
+
+
+_NOT_ANALYZED: Final = ExportSummary(
+    "The recording was not analyzed", {"Impact on writes": "Unknown. To find out, run the command with --reanalyze."}
+)
+
+
+def opening_of(
+    timeline: Timeline,
+    states: Sequence[ClusterState],
+    span: RangeNs,
+    zone: tzinfo | None,
+    about: tuple[str, int] | None = None,
+) -> ExportSummary:
+    """Return the summary of a time range. An incident that overlaps the range counts as a whole.
+
+    Args:
+        timeline: The rows of the cluster.
+        states: The last state of each session in the range, oldest first.
+        span: The start and the excluded end of the range.
+        zone: The time zone; None for local time.
+        about: The `Incident.key` of the incident that gives the title; None for the most important one.
+    """
+    if timeline.lacks_events():
+        return _NOT_ANALYZED
+
+    account = _Account(timeline, states, span, zone, about)
+    sentences = {
+        "Impact on writes": account.impact(),
+        "Cause": account.causes(),
+        "At the end": account.ending(),
+        "Notes": account.notes(),
+    }
+    paragraphs = {label: " ".join(filter(None, texts)) for label, texts in sentences.items()}
+    return ExportSummary(account.title(), {label: text for label, text in paragraphs.items() if text})
+
+
+def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity, bool]:
+    """Return a sort key that ranks incidents by the danger to the data, then by their worst outage and severity."""
+    weight = max((outage.weight for outage in incident.outages if outage.is_harmful), default=(False, -1))
+    was_down = any(fault.is_proved_stop for fault in incident.faults)  # if found afterwards, that is only a notice
+    return max(map(_danger, incident.faults)), weight, incident.severity, was_down
+
+
+def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[RangeNs]:
+    """Return the parts of `span` in which nothing was recorded, or no server reported. They can overlap."""
+    gaps = [(row.at_ns, row.until_ns) for row in periods if row.type in UNSEEN_TYPES]
+    for state in states:
+        silences = ((blind.since_ns, blind.until_ns or state.now_ns) for blind in state.blind_spans)
+        gaps += ((since_ns, until_ns) for since_ns, until_ns in silences if until_ns - since_ns >= SHORTEST_GAP_NS)
+
+    overlaps = ((max(since_ns, span[0]), min(until_ns, span[1])) for since_ns, until_ns in gaps)
+    return sorted({(since_ns, until_ns) for since_ns, until_ns in overlaps if until_ns - since_ns >= NS})
+
+
+class _Account:
+    """Words the parts of an `ExportSummary`. The arguments are those of `opening_of`."""
+
+    def __init__(
+        self,
+        timeline: Timeline,
+        states: Sequence[ClusterState],
+        span: RangeNs,
+        zone: tzinfo | None,
+        about: tuple[str, int] | None,
+    ) -> None:
+        self._states = states
+        self._end = states[-1] if states else ClusterState()
+        self._end_ns = span[1]
+        self._within = EventFilter(since_ns=span[0], until_ns=span[1])
+
+        all_rows = timeline.incident_rows()
+        incidents = {row.incident.key: row.incident for row in all_rows if row.incident and row.overlaps(self._within)}
+        self._rows = [row for row in all_rows if row.incident and row.incident.key in incidents]
+        self._incidents = sorted(
+            incidents.values(), key=lambda incident: (incident.key == about, importance(incident)), reverse=True
+        )
+        self._subjects = self._incidents[:1] if about in incidents else self._incidents  # of the title
+
+        periods = timeline.periods()
+        self._gaps = times_without_data(periods, states, span)
+        self._doubts = doubts(periods, self._within)
+        self._notes = [note for note in timeline.notes() if note.text]
+
+        times_ns = [*span, *(row.at_ns for row in self._rows), *(row.until_ns for row in self._rows)]
+        self._clock = TimeFormatter(zone, min(times_ns), max(times_ns))
+
+    def _time(self, at_ns: int) -> str:
+        return self._clock.time(at_ns, digits=0)
+
+    def _rows_of(self, *incidents: Incident) -> list[Row]:
+        keys = {incident.key for incident in incidents}
+        return [row for row in self._rows if row.incident and row.incident.key in keys]
+
+    def _description(self, incident: Incident) -> IncidentDescription:
+        last_ns = max(row.until_ns for row in self._rows_of(incident))
+        past_state = replace(self._end, open_incidents=())
+        return describe_incident(incident, past_state, self._clock.zone, last_ns)
+
+    # --- Title --------------------------------------------------------------------------------------------------------
+
+    def title(self) -> str:
+        if self._incidents:
+            # A time without data can hide a longer outage than any that was seen.
+            caveat = f"; no data for {age_text(covered_ns(self._gaps))}" if self._gaps else ""
+            return self._worst_effect() + caveat
+        if not any(state.members for state in self._states):
+            return "No data"
+        if not any(state.leaderships for state in self._states):
+            return "No leader was reported"
+        return self._doubts[0] if self._doubts else "No incidents"
+
+    def _worst_effect(self) -> str:
+        main = self._subjects[0]
+        fault = max(main.faults, key=_danger)
+        if _danger(fault):
+            return "Data may have been lost" if fault.is_probable else _DATA_TITLES[fault.cause]
+
+        outages = [row.outage for row in self._rows_of(*self._subjects) if row.outage]
+        harmful_outages = [outage for outage in outages if outage.is_harmful]
+        if harmful_outages:
+            outage = max(harmful_outages, key=attrgetter("weight"))
+            unlisted_count = sum(incident.unlisted_outages for incident in self._subjects)
+            return self._effect(outage) + outage.for_text + outage.among(outages, unlisted_count)
+
+        description = self._description(main)
+        title = f"{description.title} {description.duration}".rstrip()
+        return title if len(self._subjects) == 1 else f"{title} (one of {count_text(len(self._subjects))} incidents)"
+
+    def _effect(self, outage: Outage) -> str:
+        return capitalized(outage.past_effect if outage.is_harmful else outage.effect, *outage.observed)
+
+    # --- Impact -------------------------------------------------------------------------------------------------------
+
+    def impact(self) -> Iterator[str]:
+        outages = [row.outage for row in self._rows if row.outage]
+        if outages:
+            yield from self._interruptions(outages)
+            yield from self._slowness()
+        elif len(self._incidents) == 1:
+            yield from self._description(self._incidents[0]).impact
+        elif self._incidents:
+            yield "No interruption was seen."
+            yield from self._slowness()
+            idle_count = sum(can_affect_writes(incident) and not incident.wrote for incident in self._incidents)
+            if idle_count:
+                yield f"It is unknown whether writes worked during {count_text(idle_count)} of the incidents."
+        elif any(state.leaderships for state in self._states):
+            yield "No interruption was recorded."
+            yield from (f"{doubt}." for doubt in self._doubts[1:])  # the first is the title
+        else:
+            yield f"Unknown: no {self._end.server} reported a leader in this range."
+
+        if not all(row.overlaps(self._within) for row in self._rows if row.outage):
+            yield "This includes the part of an incident that is outside the range."
+        if self._gaps:
+            last_ns = max(until_ns for _since_ns, until_ns in self._gaps)
+            period = f"between {self._time(self._gaps[0][0])} and {self._time(last_ns)}"
+            yield f"There is no data for {age_text(covered_ns(self._gaps))} {period}."
+
+    def _interruptions(self, outages: Sequence[Outage]) -> Iterator[str]:
+        ranking = sorted(outages, key=attrgetter("is_harmful", "weight"), reverse=True)
+        for outage in sorted(ranking[:_MAX_LISTED], key=lambda outage: (not outage.is_harmful, outage.began_ns)):
+            yield self._interruption(outage)
+
+        others = ranking[_MAX_LISTED:]
+        certain_outages = [outage for outage in others if _is_certain(outage)]
+        if certain_outages:
+            yield _total(certain_outages, "more interruption")
+        possible_outages = [outage for outage in others if not _is_certain(outage)]
+        if possible_outages:
+            yield _total(possible_outages, "more possible interruption")
+        if unlisted_count := sum(incident.unlisted_outages for incident in self._incidents):
+            yield f"The recording lacks the times of {count_text(unlisted_count, 'more interruption')}."
+
+        local_outages = [outage for outage in outages if outage.certainty is Certainty.LOCAL]
+        if local_outages:
+            names = members_text(sorted_names({node for outage in local_outages for node in outage.unobserved}))
+            yield f"Without reports from {names or 'the others'}, it is unknown whether the rest could write."
+
+    def _interruption(self, outage: Outage) -> str:
+        effect = self._effect(outage) + (outage.for_text or " for an unknown time")
+        earliest = self._time(outage.began_ns.earliest)
+        latest = self._time(outage.began_ns.latest)
+        since = f"about {latest}" if outage.is_begin_seen else f"{latest} or earlier"
+        if outage.ended_ns is None or not outage.is_end_seen:
+            return f"{effect}, from {since}; no end was seen."
+
+        until = self._time(outage.ended_ns)
+        if earliest == until:
+            return f"{effect} at {until}."
+        if not outage.has_minimum or latest == until:
+            return f"{effect} between {earliest} and {until}."
+        return f"{effect}, from {since} until about {until}."
+
+    def _slowness(self) -> Iterator[str]:
+        incidents = [incident for incident in self._incidents if incident.slow_s >= NOTICEABLE_S]
+        if incidents:
+            has_failures = any(incident.has_failed_writes for incident in incidents)
+            yield f"For a time, writes were {'slow or failed' if has_failures else 'slow'}."
+
+    # --- Cause --------------------------------------------------------------------------------------------------------
+
+    def causes(self) -> Iterator[str]:
+        if len(self._incidents) == 1:
+            (incident,) = self._incidents
+            yield self._lost_quorum(incident) or f"{_faults_text(incident)} {self._description(incident).why}".rstrip()
+        elif self._incidents:
+            limit = f"; these {_MAX_LISTED} mattered most" if len(self._incidents) > _MAX_LISTED else ""
+            yield f"There were {count_text(len(self._incidents))} incidents{limit}."
+            for incident in sorted(self._incidents[:_MAX_LISTED], key=attrgetter("since_ns")):
+                yield f"{self._period(incident)}: {self._lost_quorum(incident) or _faults_text(incident)}"
+
+    def _period(self, incident: Incident) -> str:
+        """Return when an incident was observed. Its start alone would misdate a later fault that is named first."""
+        since = self._time(incident.since_ns)
+        until = self._time(max(row.until_ns for row in self._rows_of(incident)))
+        return since if since == until else f"{since} to {until}"
+
+    def _lost_quorum(self, incident: Incident) -> str:
+        """Return how the faults cost the quorum; "" unless that explains the incident's worst outage."""
+        nodes_by_outage = {row.outage: row.nodes for row in self._rows_of(incident) if row.outage}
+        outage = max(nodes_by_outage, key=attrgetter("weight"), default=None)
+        if outage is None or outage.certainty is Certainty.LOCAL:
+            return ""
+        voters = missing_voters(outage, incident, nodes_by_outage[outage])
+        if not voters:
+            return ""
+
+        effect = "there was no quorum" if outage.is_proved else "there was probably no quorum"
+        troubles = {(fault.cause, fault.is_probable) for fault in incident.faults}
+        if len(troubles) > 1 or len(incident.faults) > len(voters) or incident.cause not in RULES:
+            return f"{_faults_text(incident)} {capitalized(effect)} without {members_text(voters)}."
+
+        first_part, *_later_parts = parts_of(incident.faults)
+        later_nodes = [node for node in voters if node not in nodes_of(first_part)]
+        sequel = f", and then {members_text(later_nodes)} too" if later_nodes else ""
+        return as_sentence(f"{phrase(first_part)}{sequel}, so {effect}", *voters)
+
+    # --- The end ------------------------------------------------------------------------------------------------------
+
+    def ending(self) -> Iterator[str]:
+        last_gap = next((gap for gap in self._gaps if gap[1] + NS >= self._end_ns), None)
+        troubles = list(filter(is_trouble, self._rows))
+        if open_rows := list(filter(self._is_unresolved, troubles)):
+            when = "when the data ended, at" if last_gap else "at"
+            yield f"Not resolved {when} {self._time(last_gap[0] if last_gap else self._end_ns)}."
+            yield from self._unresolved(open_rows)
+            return
+
+        health = self._end.health
+        ends_ns = [row.end_ns for row in troubles if row.end_ns and row.at_ns < self._end_ns]
+        is_end_missing = any(row.is_end_unknown for row in troubles)
+        over_ns = None if is_end_missing else max(ends_ns, default=None)
+        if last_gap:
+            yield f"Unknown: there is no data after {self._time(last_gap[0])}."
+        elif health.level is Health.HEALTHY:
+            gap_ends_ns = (until_ns for _since_ns, until_ns in self._gaps)
+            since = f" since {self._time(max([over_ns, *gap_ends_ns]))}" if over_ns else ""
+            yield f"Healthy{since}; {_leader_text(health)}."
+        elif over_ns:
+            yield f"No fault was seen after {self._time(over_ns)}; {_leader_text(health)}."
+            if health.writes is Writes.WORKING:
+                yield health.writes_text
+        elif self._end.members:
+            yield as_sentence(_leader_text(health), health.leader or "")
+
+        if is_end_missing:
+            yield "The end of an incident was not recorded."
+        if any(row.fault.ending is EndReason.EXPIRED for row in troubles if row.fault):
+            yield "The damage cannot be undone."
+
+    def _is_unresolved(self, row: Row) -> bool:
+        """Return whether a fault or an outage lasted until the end of the range."""
+        if row.covers(self._end_ns):
+            return True
+        if row.end_ns is not None:
+            return False
+
+        # A recording cuts off the row where it was last observed, which is a little before the end.
+        for incident in self._end.open_incidents:
+            starts_ns = [fault.since_ns for fault in incident.faults if fault.until_ns is None]
+            starts_ns += (outage.began_ns.latest for outage in incident.outages if outage.ended_ns is None)
+            if row.at_ns in starts_ns:
+                return True
+        return False
+
+    def _unresolved(self, rows: Sequence[Row]) -> Iterator[str]:
+        faults = [row.fault for row in rows if row.fault]
+        yield from (f"{text}." for text in fault_phrases(faults))
+
+        if any(row.outage for row in rows):
+            yield "Writes had not been seen to resume."
+        elif self._end.health.leader not in (None, *nodes_of(faults)):
+            yield f"{self._end.health.leader} was leader."
+
+        ends_ns = [row.end_ns for row in rows if row.end_ns]
+        if len(ends_ns) == len(rows):
+            yield f"That was over by {self._time(max(ends_ns))}, after this range."
+
+    def notes(self) -> Iterator[str]:
+        notes = [note for note in self._notes if self._within.overlaps(note.at_ns, note.until_ns or note.at_ns)]
+        texts = [f"{self._time(note.at_ns)} {sanitize_line(note.text)}" for note in notes[:_MAX_NOTES]]
+        if len(notes) > _MAX_NOTES:
+            texts.append(f"and {count_text(len(notes) - _MAX_NOTES)} more")
+        yield " · ".join(texts)
+
+
+def _danger(fault: Fault) -> int:
+    """Return how much a fault endangers the data; 0 if it does not. The data of one member can be replaced."""
+    is_about_data = fault.cause in _DATA_TITLES and not (fault.cause == "data_lost" and fault.node)
+    return len(_DATA_TITLES) - list(_DATA_TITLES).index(fault.cause) if is_about_data else 0
+
+
+def _is_certain(outage: Outage) -> bool:
+    return outage.is_proved and outage.is_harmful
+
+
+def _total(outages: Sequence[Outage], noun: str) -> str:
+    """Return a sentence with the number of outages, and the sum of their durations."""
+    limits_ns = [outage.longest_ns for outage in outages if outage.longest_ns is not None]
+    longest_ns = sum(limits_ns) if len(limits_ns) == len(outages) else None
+    duration = duration_range_text(sum(outage.shortest_ns for outage in outages), longest_ns)
+    in_all = " in all" if duration and len(outages) > 1 else ""
+    return f"{count_text(len(outages), noun)} lasted {duration or 'for an unknown time'}{in_all}."
+
+
+def _faults_text(incident: Incident) -> str:
+    what, _outage = incident.clauses(incident.title.timed if incident.over_ns else incident.title.past)
+    return as_sentence(what, *incident.nodes)
+
+
+def _leader_text(health: ClusterHealth) -> str:
+    if health.has_leader is False:
+        return "there is no leader"
+    return "the leader is unknown" if health.leader is None else f"{health.leader} is leader"

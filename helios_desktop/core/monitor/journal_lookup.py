@@ -1,0 +1,201 @@
+"""Finds the history of a cluster. Journals, open clusters and commands use the same rule.
+
+Only what the user has chosen counts: the saved cluster, or else the addresses. What a server says never does. A journal
+says in its table `meta` whose history it is, so no file is renamed for this.
+"""
+
+import logging
+import re
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import chain, count
+from pathlib import Path
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.offline_changes import last_seen_in
+from helios_desktop.core.cluster.state import LastSeen
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.database import salvage_meta
+from helios_desktop.core.journal.errors import FAILURES, reason_of
+from helios_desktop.core.journal.expiry import RunPart, estimate_now, without_sleep
+from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.paths import DEMO, SUFFIX, is_set_aside, journal_path
+from helios_desktop.core.journal.retention import delete_before
+from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
+from helios_desktop.core.recordings.seek import run_ends
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.address import AddressError
+from helios_protocol.timestamps import NS, EpochNs
+
+_SAVED: Final = "profile-"
+_ADDED_TO_NAME: Final = re.compile(r"(_\d+)?(-(damaged|earlier-format)-\d{8}T\d{6}.*)?$")
+_log = logging.getLogger(__name__)
+
+
+class ClusterKey(NamedTuple):
+    """What identifies a cluster.
+
+    Attributes:
+        owner: An identifier that `key_of` derives from `SavedCluster.id`; "" if the cluster is not saved.
+        places: The `Address.place` of each of its servers.
+    """
+
+    owner: str
+    places: frozenset[str]
+
+    def matches(self, other: "ClusterKey") -> bool:
+        """Return whether both are the same saved cluster, or share a server while at most one of them is saved."""
+        return self.owner == other.owner if self.owner and other.owner else not self.places.isdisjoint(other.places)
+
+
+def key_of(config: ClusterConfig) -> ClusterKey:
+    """Return the key of a cluster, from its saved ID and its addresses."""
+    return ClusterKey(_owner(config.saved_id), frozenset(address.place for address in config.addresses))
+
+
+def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
+    """Return the key that identifies a cluster, for example in `find_history`.
+
+    Args:
+        addresses: Texts for `parse_addresses`. Invalid texts are skipped.
+        saved_id: The `SavedCluster.id`; "" if the cluster is not saved.
+    """
+    places: set[str] = set()
+    for text in addresses:
+        with suppress(AddressError):
+            places.update(address.place for address in parse_addresses(text))
+    return ClusterKey(_owner(saved_id), frozenset(places))
+
+
+def _owner(saved_id: str) -> str:
+    # Until 0.4.0, only the name of the file said to which saved cluster it belongs.
+    return journal_path(_SAVED + saved_id).stem if saved_id else ""
+
+
+@dataclass(frozen=True)
+class History:
+    """The journal of one cluster.
+
+    Attributes:
+        path: The file.
+        key: Whose history it is, with the addresses of its last run. It is empty if that cannot be read.
+        about: The journal's table `meta`, as far as it can be read.
+        first_ns: When its oldest observation was received; 0 if it has none.
+        last_ns: When its last observation was received; 0 if it has none. With an `error`, when it was last written.
+        error: Why it cannot be read, as sentences with its path; "" if it can.
+    """
+
+    path: Path
+    key: ClusterKey
+    about: Mapping[str, str]
+    first_ns: EpochNs = 0
+    last_ns: EpochNs = 0
+    error: str = ""
+
+
+def list_histories(folder: Path) -> list[History]:
+    """Return all journals of a folder, also unreadable ones, except those of the demo, the latest first. It blocks."""
+    paths = sorted(path for path in folder.glob(f"*{SUFFIX}") if not path.name.startswith(DEMO))
+    return sorted(filter(None, map(_read_history, paths)), key=lambda history: -history.last_ns)
+
+
+def _read_history(path: Path) -> History | None:
+    meta: Mapping[str, object]  # SQLite does not enforce the type of a column
+    error = ""
+    try:
+        with opened(path) as reader:
+            meta = reader.meta()
+            span_ns = reader.span_ns() or (0, 0)
+    except RecordingError as failure:
+        error = str(failure)
+        try:
+            meta = salvage_meta(path)
+            span_ns = (0, path.stat().st_mtime_ns)
+        except OSError:
+            return None  # it was just deleted
+
+    about = {key: value for key, value in meta.items() if isinstance(value, str)}
+    owner = about.get(OWNER, "")
+    if not owner and path.stem.startswith(_SAVED):
+        owner = _ADDED_TO_NAME.sub("", path.stem)
+
+    places = parse_key(about.get("sources", "").split()).places
+    # A recorder's journal has no places, and in 0.5.0 they included all earlier addresses.
+    if PLACES in about:
+        places = places.intersection(about[PLACES].splitlines())
+    return History(path, ClusterKey(owner, places), about, *span_ns, error)
+
+
+def find_history(histories: Iterable[History], key: ClusterKey) -> History | None:
+    """Return the history that a cluster continues, of those from `list_histories`; None if it has none.
+
+    That is the latest one that matches. For a saved cluster, its own wins over one that only has its addresses.
+    """
+    matching = (history for history in histories if history.key.matches(key) and not is_set_aside(history.path))
+    return min(matching, key=lambda history: bool(key.owner) and not history.key.owner, default=None)
+
+
+def choose_history(key: ClusterKey, default: Path) -> History:
+    """Return the history to continue, or else a new one. This reads journals, but creates no file.
+
+    Args:
+        key: The cluster.
+        default: The path for a new journal, in the folder that is searched. If another history has this path, a number
+            is added to the name.
+    """
+    histories = list_histories(default.parent)
+    if (own_history := find_history(histories, key)) is not None:
+        return own_history
+
+    # If a file says nothing about its cluster any more, its name does. The writer sets it aside, and tells the user.
+    taken_paths = {history.path for history in histories if any(history.key) or not history.error}
+    paths = chain([default], (default.with_stem(f"{default.stem}_{number}") for number in count(2)))
+    return History(next(path for path in paths if path not in taken_paths), key, {})
+
+
+def read_last_seen(path: Path) -> LastSeen | None:
+    """Return what a journal last knew about its real cluster; None if it knows nothing, or cannot be read."""
+    with suppress(RecordingError), opened(path) as reader:
+        return next(filter(None, map(last_seen_in, run_ends(reader, reversed(reader.runs())))), None)
+    return None
+
+
+def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
+    """Delete old data from the histories that are not being recorded. Call this in a thread.
+
+    The system's clock may be wrong. So a date counts only after an hour was recorded with it, and not while servers
+    disagree with it. A journal that cannot be changed is logged and skipped.
+
+    Args:
+        folder: The folder of the journals.
+        now_ns: The current time.
+        age_s: The age above which data is deleted.
+    """
+    histories = [history for history in list_histories(folder) if not (history.error or is_set_aside(history.path))]
+    spans = list[RunPart]()
+    for history in histories:
+        if not history.about.get(CLOCK_DIFFERS):
+            with suppress(RecordingError), opened(history.path) as reader:
+                chunks = [RunPart(chunk.first_ns, chunk.last_ns) for chunk in reader.chunks()]
+                spans += without_sleep(chunks, reader.wake_times())
+        elif abs(now_ns - history.last_ns) < age_s * NS:
+            return
+
+    limit_ns = min(estimate_now(_without_overlaps(spans), now_ns)) - age_s * NS
+    if spans:
+        for history in histories:
+            if history.key.places and 0 < history.first_ns < limit_ns:
+                try:
+                    delete_before(history.path, limit_ns)
+                except FAILURES as error:
+                    _log.warning("old data was not deleted from %s: %s", history.path, reason_of(error))
+
+
+def _without_overlaps(spans: Iterable[RunPart]) -> list[RunPart]:
+    """Return the spans in order, so that a minute counts once, however many clusters were recorded in it."""
+    merged: list[RunPart] = []
+    for span in sorted(spans):
+        end_ns = merged[-1].end_ns if merged else span.begin_ns
+        merged.append(RunPart(max(span.begin_ns, end_ns), max(span.end_ns, end_ns)))
+    return merged

@@ -1,0 +1,232 @@
+"""Watches a cluster and records it into its journal, as the window and the gateway do."""
+
+import asyncio
+import os
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.appender import JournalAppender
+from helios_desktop.core.journal.errors import EarlierFormatError
+from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.paths import DEMO, SUFFIX, journal_path
+from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
+from helios_desktop.core.journal.schema import CLOCK_DIFFERS, OWNER, PLACES
+from helios_desktop.core.journal.writer_thread import OpenResult, RunInfo
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.journal_lookup import History, choose_history, key_of, read_last_seen
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.fetching import fetch_history
+from helios_desktop.core.recordings.recovery import checkpoint_crashed_run
+from helios_desktop.core.sources.net.credentials import RefusedPasswords
+from helios_desktop.core.system.files import is_locked, remove, remove_lock
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.core.system.version import program_version
+from helios_protocol.timestamps import NS, EpochNs
+from helios_system.tasks import in_background
+
+KEPT_DEMOS: Final = 3
+"""This many journals of earlier demo clusters are kept."""
+LOCK_POLL_S: Final = 1.0
+"""The monitor checks this often whether another process still records the cluster."""
+
+
+def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
+    """Return the `RunInfo` for a `JournalAppender` that records a cluster.
+
+    Args:
+        config: The cluster. If it has a `past`, the run starts when that past begins.
+        now_ns: The current time, at which the run starts otherwise.
+    """
+    about = _names(config)
+    started_ns = now_ns if config.past is None else config.past.since_ns
+    return RunInfo(started_ns, program_version(), FOLD_VERSION, about)
+
+
+def _names(config: ClusterConfig) -> dict[str, str]:
+    sources = "\n".join(str(address) for address in config.addresses)
+    return {"cluster": config.name, "environment": config.environment, "sources": sources}
+
+
+async def watch(
+    config: ClusterConfig,
+    folder: Path,
+    now_ns: Callable[[], EpochNs],
+    on_monitor: Callable[[Monitor], None],
+    on_message: Callable[[str], None],
+    limits: Callable[[], RetentionLimits] = RetentionLimits,
+    refused: RefusedPasswords | None = None,
+) -> None:
+    """Watch a cluster and record it into `folder`, until cancelled.
+
+    Args:
+        config: The cluster.
+        folder: The folder of the journals. An existing history of the cluster is continued.
+        now_ns: Returns the system's time.
+        on_monitor: Is called with each new monitor: at the start, and when another process releases the journal.
+        on_message: Is called with a sentence for the user if another process is recording the cluster.
+        limits: Returns the current retention limits. The writer's thread calls it.
+        refused: The refused passwords that all monitors of the program share; None not to share them.
+    """
+    refused = refused or RefusedPasswords()
+    if _is_own_demo(config):
+        await in_thread(partial(remove_old_demos, folder))
+
+    while True:
+        default_path = journal_of(config, folder, now_ns())
+        history = await in_thread(partial(_history_of, config, default_path))
+        await in_thread(partial(checkpoint_crashed_run, history.path))
+        last_seen = await in_thread(partial(read_last_seen, history.path))
+        steady_ns = make_clock(now_ns)
+        make_monitor = partial(
+            Monitor,
+            config,
+            now_ns=steady_ns,
+            wall_ns=now_ns,
+            refused=refused,
+            fetch_history=fetch_history,
+            folder=folder,
+        )
+
+        run = replace(describe_run(config, steady_ns()), about=_describe(config, history))
+        appender = JournalAppender(history.path, run, limits=limits)
+        try:
+            if await appender.open() is OpenResult.BUSY:
+                monitor = make_monitor()
+                on_monitor(monitor)
+                on_message(
+                    f"Not recorded: another process is recording this cluster to {history.path}. "
+                    "Recording starts when that process exits."
+                )
+                await _run_until_unlocked(monitor, history.path)
+            else:
+                monitor = make_monitor(appender=appender, last_seen=last_seen)
+                _keep_described(monitor, appender, history)
+                await _record(monitor, on_monitor)
+        finally:
+            await appender.close()
+        config = replace(monitor.config, past=None)
+
+
+async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None]) -> None:
+    try:
+        await monitor.apply_seed_history()
+        on_monitor(monitor)
+        await monitor.run()
+    finally:
+        await monitor.close_recording()
+
+
+def _history_of(config: ClusterConfig, default: Path) -> History:
+    key = key_of(config)
+    # Each demo is a new cluster. A recorder's clusters are named in its configuration, and other recorders agree.
+    if _is_own_demo(config) or config.is_unattended:
+        return History(default, key, {})
+    if config.former_addresses:
+        key = key_of(replace(config, addresses=config.former_addresses))
+    if config.begins_history:
+        key = key._replace(places=frozenset())
+    return choose_history(key, default)
+
+
+def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
+    """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
+    key = key_of(config)
+    if history.key.owner and history.key.owner != key.owner:
+        return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS}
+
+    # Without places, no window takes over the journal of a recorder, or applies its own retention to it.
+    places = () if config.is_unattended and key.owner else key.places
+    return _names(config) | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
+
+
+def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:
+    """Store added addresses, and whether the servers disagree with this machine's date, which retention must know."""
+    config = monitor.config
+    stored_differs: bool | None = None
+
+    def describe(observation: Observation, _events: tuple[Event, ...]) -> None:
+        nonlocal config, stored_differs
+        if observation.kind is not Kind.TICK:
+            return
+        if monitor.config is not config:
+            config = monitor.config
+            appender.describe(_describe(config, history))
+
+        offset_ns = _smallest_clock_offset_ns(monitor)
+        if offset_ns is None:
+            return
+        differs = offset_ns > DAY_S * NS
+        if differs != stored_differs:
+            stored_differs = differs
+            appender.describe({CLOCK_DIFFERS: "yes" if differs else ""})
+
+    monitor.listen(describe)
+
+
+def _smallest_clock_offset_ns(monitor: Monitor) -> int | None:
+    """Return how far the closest clock of a real server is from this machine's; None if no offset is known."""
+    observers = (observer for observer in monitor.state.observers.values() if not observer.freshness.is_stale)
+    offsets_ns = (observer.traffic.clock_offset_ns for observer in observers if not observer.is_simulated)
+    return min((abs(offset_ns) for offset_ns in offsets_ns if offset_ns is not None), default=None)
+
+
+async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
+    async with in_background(monitor.run(), "unrecorded monitor"):
+        while await in_thread(partial(is_locked, path)):  # noqa: ASYNC110 - another process has the lock
+            await asyncio.sleep(LOCK_POLL_S)
+
+
+def journal_of(config: ClusterConfig, folder: Path, now_ns: EpochNs = 0) -> Path:
+    """Return the path for the first journal of a cluster: by the id of a saved cluster, or else by its first address.
+
+    Args:
+        config: The cluster.
+        folder: The folder of the journals.
+        now_ns: The current time. Only the demo needs it: each start is another cluster, so its journal is named by the
+            time.
+    """
+    if config.saved_id:
+        return folder / f"{key_of(config).owner}{SUFFIX}"
+    if _is_own_demo(config):
+        start = time.strftime("%Y%m%d-%H%M%S", time.localtime(now_ns // NS))
+        return journal_path(f"{DEMO}-{start}-{config.address.port}", folder)
+
+    names = [f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in config.addresses]
+    old_path = journal_path("+".join(names), folder)  # as 0.3.0 named it
+    return old_path if os.path.lexists(old_path) else journal_path(names[0], folder)
+
+
+def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:
+    """Return the path of a cluster's log of delivered alerts, below the journals' `folder`; None for the demo."""
+    return None if _is_own_demo(config) else folder / "alerts" / f"{journal_of(config, folder).stem}.json"
+
+
+def remove_old_demos(folder: Path) -> None:
+    """Delete the demo journals in `folder`, except the newest `KEPT_DEMOS` and any that have notes or are in use."""
+    with suppress(OSError):
+        paths = sorted(folder.glob(f"{DEMO}*{SUFFIX}"), key=lambda path: path.stat().st_mtime, reverse=True)
+        for path in paths[KEPT_DEMOS:]:
+            if not (_may_have_notes(path) or is_locked(path)):
+                remove(path)
+                remove_lock(path)
+
+
+def _may_have_notes(path: Path) -> bool:
+    try:
+        with opened(path) as reader:
+            return bool(reader.notes())
+    except RecordingError as error:
+        return isinstance(error.__cause__, EarlierFormatError)
+
+
+def _is_own_demo(config: ClusterConfig) -> bool:
+    return config.follows_members and not config.saved_id

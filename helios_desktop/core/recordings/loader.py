@@ -1,0 +1,160 @@
+"""Opens a recording for replay, or a copy with new events if its own cannot be used."""
+
+import sqlite3
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.errors import FAILURES, DamagedError
+from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader, unreadable
+from helios_desktop.core.journal.manifest import Manifest, read_manifest
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.recordings.replay import Replay, open_replay
+from helios_desktop.core.recordings.saving import reanalyze, rebuild
+from helios_desktop.core.recordings.seek import EmptyError
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.threads import Progress, is_cancelled, run_with_progress
+from helios_protocol.timestamps import EpochNs
+
+_MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
+"""A larger recording is not checked for damage before it is shown, because that takes too long."""
+
+_MAX_ADDRESSES: Final = 1_000
+"""No cluster has this many addresses. A manipulated recording can contain millions."""
+
+_EARLIER: Final = "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze judges them again."
+_LATER: Final = "Recorded by a later version: update Helios Desktop to see all that it found."
+_COPY: Final = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
+
+
+@dataclass(frozen=True)
+class _Readable:
+    """A file that can be replayed: the recording, or a rebuilt copy of it.
+
+    Attributes:
+        path: The file.
+        manifest: The file's manifest.
+        warning: What is missing, "" if nothing is.
+        remark: What is worth knowing, but no fault.
+    """
+
+    path: Path
+    manifest: Manifest
+    warning: str = ""
+    remark: str = ""
+
+
+RunJob = Callable[[Callable[[Progress], _Readable]], Awaitable[_Readable]]
+"""Runs the slow part of opening in a thread, and can show its progress."""
+_SILENTLY: Final[RunJob] = partial(run_with_progress, progress=lambda _done: None)
+
+
+class RecordingLoader:
+    """Opens recordings for replay, and never changes them.
+
+    If a recording is damaged, or `open` is called with `reanalyzes`, a copy is rebuilt from the recording's
+    observations and opened instead.
+
+    Args:
+        folder: A temporary folder for such copies. The caller deletes it.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._copies = 0
+
+    async def open(
+        self, path: Path, now_ns: EpochNs, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
+    ) -> tuple[Replay, str]:
+        """Open a recording as a `Replay`, which stands at its end.
+
+        Args:
+            path: The recording or journal.
+            now_ns: The current time, for the manifest of a copy.
+            reanalyzes: Derive all events again with this version's rules, in a copy.
+            run: Runs the slow part in a thread. The default shows no progress.
+
+        Returns:
+            The replay, and a warning for the user. The warning is "" unless the file is
+            damaged or from a later version.
+
+        Raises:
+            RecordingError: The file is empty or cannot be read.
+            CancelledError: The job was cancelled through `run`.
+        """
+        find = partial(self._rebuild, write=reanalyze) if reanalyzes else self._find_readable
+
+        def work(progress: Progress) -> _Readable:
+            try:
+                return find(path, now_ns, progress)
+            except (RecordingError, sqlite3.OperationalError):
+                if is_cancelled.get()():  # that interrupts SQLite, which looks like a failure
+                    raise CancelledError from None
+                raise
+
+        found = await run(work)
+        config = replace(config_of_recording(found.manifest, path), remark=found.remark)
+        try:
+            replay = await open_replay(found.path, config)
+        except EmptyError:
+            raise RecordingError(f"{path} is empty.") from None
+        except FAILURES as error:
+            raise unreadable(path, error) from error
+        return replay, found.warning
+
+    def _find_readable(self, path: Path, now_ns: int, progress: Progress) -> _Readable:
+        try:
+            with open_reader(path) as reader:
+                if reader.lacks_events():
+                    return self._rebuild(path, now_ns, progress)
+                if _is_intact(reader):
+                    readable = _Readable(path, read_manifest(reader))
+                    remark = version_remark(reader)
+                    return replace(readable, warning=remark) if remark == _LATER else readable
+        except (sqlite3.DatabaseError, DamagedError):
+            pass  # the damage is in a part that `open_reader` does not check
+
+        copy = self._rebuild(path, now_ns, progress)
+        return replace(copy, warning=f"{path} is damaged. {_COPY}", remark="")
+
+    def _rebuild(
+        self, path: Path, now_ns: int, progress: Progress, write: Callable[..., Manifest] = rebuild
+    ) -> _Readable:
+        self._copies += 1
+        target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
+        manifest = write(path, target, now_ns, progress=progress)
+        return _Readable(target, manifest, remark=f"Judged again. {_COPY}")
+
+
+def version_remark(reader: JournalReader) -> str:
+    """Return a notice for the user if any part was recorded with another `FOLD_VERSION`; otherwise ""."""
+    others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
+    if not others:
+        return ""
+    if max(others) > FOLD_VERSION:
+        return _LATER
+    return _EARLIER
+
+
+def _is_intact(reader: JournalReader) -> bool:
+    """Return whether SQLite finds no damage."""
+    return reader.path.stat().st_size > _MAX_CHECKED_BYTES or not reader.find_damage(1, is_quick=True)
+
+
+def config_of_recording(manifest: Manifest, path: Path) -> ClusterConfig:
+    """Return the cluster of a recording, without credentials. If it has no name, the stem of `path` is used."""
+    addresses: list[Address] = []
+    for source in manifest.sources[:_MAX_ADDRESSES]:
+        with suppress(AddressError):
+            addresses.append(parse_address(source))
+    return ClusterConfig(
+        manifest.cluster or path.stem, tuple(addresses), Credentials(), environment=manifest.environment
+    )

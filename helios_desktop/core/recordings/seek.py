@@ -1,0 +1,295 @@
+"""Returns the state of a cluster at any time of a recording, and the events that are related to an event.
+
+The state is that of the nearest checkpoint before that time, with the observations since then folded into it.
+In a run of another version, the events and incidents stay those that were recorded.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore_roles
+from helios_desktop.core.cluster.checkpoint_recovery import restore_checked, with_repair
+from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS
+from helios_desktop.core.cluster.history.event_log import (
+    EventLog,
+    RelatedEvent,
+    most_related,
+    notable_around,
+)
+from helios_desktop.core.cluster.history.series_store import (
+    SamplesError,
+    SeriesStore,
+    Versions,
+    restore_series,
+    versions,
+    with_leading_gap,
+)
+from helios_desktop.core.cluster.projection import ClusterProjection, StoredEvents, apply_as_recorded, blank_projection
+from helios_desktop.core.cluster.state import ClusterState, RoleSpan
+from helios_desktop.core.journal.reader import CheckpointRow, JournalReader, RunRow
+from helios_desktop.core.journal.search import Search
+from helios_desktop.core.model.observation import Observation
+from helios_protocol.timestamps import EpochNs
+
+_RECENT: Final = 10
+"""Roles, leader and writes depend on no more leaderships and outages than these."""
+SAMPLED_CHECKPOINTS: Final = 200
+"""The graphs are restored from this many checkpoints: about five hours of three nodes, which fill a series."""
+
+
+class EmptyError(Exception):
+    """The recording has no observations."""
+
+
+# The state at one time
+
+
+@dataclass(frozen=True)
+class ReplayPosition:
+    """A position in a recording.
+
+    Attributes:
+        projection: The state, the events and the series after an observation.
+        stored: The versions of the series at the last checkpoint.
+    """
+
+    projection: ClusterProjection
+    stored: Versions
+
+
+class ReplayStep(Struct, frozen=True, gc=False):
+    """An observation, with the recorded events that replace those of the fold, if any."""
+
+    observation: Observation
+    events: StoredEvents
+
+
+def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> Iterator[ReplayStep]:
+    """Read a range of observations for `apply_as_recorded`.
+
+    Args:
+        reader: The open recording.
+        run: The run that contains the whole range.
+        after: The observation number after which to start.
+        until: The last observation number to include.
+
+    Returns:
+        One step for each observation. Its events are None if the run has the current
+        `FOLD_VERSION`, since the fold then derives the same events.
+    """
+    if run.fold != FOLD_VERSION:
+        recorded = reader.observations_with_events(after, until)
+        return (ReplayStep(observation, events) for _seq, observation, events in recorded)
+    return (ReplayStep(observation, None) for _seq, observation in reader.observations(after, until))
+
+
+def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> ReplayPosition:
+    """Return the position after an observation, with the state and the series.
+
+    This folds the observations since the last checkpoint.
+
+    Args:
+        reader: The open recording.
+        seq: The observation's number. A number before the first run stands for that run's first observation.
+        checkpoints: How many checkpoints the series are restored from; 0 for enough to fill them.
+
+    Raises:
+        EmptyError: The recording has no run.
+        sqlite3.Error: The file cannot be read.
+    """
+    runs = reader.runs()
+    if not runs:
+        raise EmptyError
+    run = run_of(runs, seq)
+    restored = restore_checkpoint(reader, run, seq)
+    if restored is None:
+        projection = blank_projection(run.started_ns, run.first_event)
+        position = run.first_seq - 1
+    else:
+        state, row = restored
+        series = _restore_series(reader, row, checkpoints or SAMPLED_CHECKPOINTS)
+        projection = ClusterProjection(state, EventLog(start=row.next_event), series, is_restored=True)
+        position = row.seq
+    stored_versions = versions(projection.series)
+    for step in replay_steps(reader, run, position, max(seq, run.first_seq)):
+        projection.apply(step.observation, step.events)
+    return ReplayPosition(projection, stored_versions)
+
+
+def state_at(reader: JournalReader, run: RunRow, seq: int) -> ClusterState:
+    """Return the state after the observation `seq` of a run. Unlike `position_at`, this restores no series.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
+    """
+    state, position = _start_for(reader, run, seq)
+    return _folded(state, replay_steps(reader, run, position, seq))
+
+
+def members_at(reader: JournalReader, seq: int, known: tuple[ClusterState, int] | None = None) -> ClusterState:
+    """Return `state_at` without incidents and old elections, which are most of the work in a bad night.
+
+    Args:
+        reader: The open recording.
+        seq: The observation's number.
+        known: An earlier result and its `seq`. The fold continues from there if that is closer than a checkpoint.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
+    """
+    run = run_of(reader.runs(), seq)
+    row = reader.checkpoint(seq)
+    if known is None or not max(run.first_seq, row.seq if row else 0) <= known[1] <= seq:
+        known = _start_for(reader, run, seq)
+    state, position = known
+    state = replace(
+        state, open_incidents=(), leaderships=state.leaderships[-_RECENT:], outages=state.outages[-_RECENT:]
+    )
+    return _folded(state, (ReplayStep(observation, ()) for _seq, observation in reader.observations(position, seq)))
+
+
+def _start_for(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, int]:
+    if (restored := restore_checkpoint(reader, run, seq)) is None:
+        return ClusterState(now_ns=run.started_ns), run.first_seq - 1
+    return restored[0], restored[1].seq
+
+
+def _folded(state: ClusterState, steps: Iterable[ReplayStep]) -> ClusterState:
+    for step in steps:
+        state, _events = with_repair(
+            partial(apply_as_recorded, observation=step.observation, stored=step.events), state
+        )
+    return state
+
+
+def all_roles(
+    reader: JournalReader, run: RunRow, first_ns: EpochNs, end: ClusterState
+) -> Mapping[str, tuple[RoleSpan, ...]]:
+    """Return the role history of each node, extended backwards from the run's checkpoints.
+
+    A state keeps only the last `MAX_ROLE_SPANS` per node, which may cover just an hour: a partitioned node starts
+    elections all the time, and each one is a new term.
+
+    Args:
+        reader: The open recording.
+        run: The run that `end` belongs to.
+        first_ns: How far back to go. Earlier spans are not cut off.
+        end: The state at the end of the time range.
+
+    Returns:
+        The spans by node, oldest first, as far back as readable checkpoints reach.
+    """
+    found = dict(end.role_spans)
+    while True:
+        firsts_ns = [spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS]
+        since_ns = max(firsts_ns, default=0)
+        row = reader.checkpoint(reader.seq_at(since_ns)) if since_ns > first_ns else None
+        if row is None or row.run != run.id:
+            return found
+        try:
+            earlier = restore_roles(row.state, row.fold)
+        except CheckpointError:
+            return found
+        for node, spans in found.items():
+            found[node] = (*(span for span in earlier.get(node, ()) if span.since_ns < spans[0].since_ns), *spans)
+        if max(spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS) >= since_ns:
+            return found
+
+
+def run_ends(reader: JournalReader, runs: Iterable[RunRow]) -> Iterator[ClusterState]:
+    """Yield the last state of each of these runs that has observations."""
+    return (state_at(reader, run, chunk.last_seq) for run in runs if (chunk := reader.last_chunk_of(run)))
+
+
+def state_before(reader: JournalReader) -> ClusterState:
+    """Return the state before the first observation. It is blank unless the recording is a part of another one."""
+    with reader.snapshot():
+        chunk = reader.first_chunk()
+        if chunk is None:
+            return ClusterState()
+        return state_at(reader, run_of(reader.runs(), chunk.first_seq), chunk.first_seq - 1)
+
+
+def state_at_time(reader: JournalReader, at_ns: EpochNs) -> ClusterState:
+    """Return the cluster's state after the last observation received at or before a time.
+
+    Args:
+        reader: The open recording.
+        at_ns: The time. A time before the recording stands for its start.
+
+    Raises:
+        EmptyError: The recording has no observations.
+        sqlite3.Error: The file cannot be read.
+    """
+    span_ns = reader.span_ns()
+    runs = reader.runs()
+    if span_ns is None or not runs:
+        raise EmptyError
+    # The first observation may have another number than 1, because retention deletes the oldest ones.
+    seq = reader.seq_at(max(at_ns, span_ns[0]))
+    return state_at(reader, run_of(runs, seq), seq)
+
+
+def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
+    """Return the run that contains an observation.
+
+    Args:
+        runs: At least one run, oldest first, as from `JournalReader.runs`.
+        seq: The observation's number. A number before all runs selects the first run.
+    """
+    return next((run for run in reversed(runs) if run.first_seq <= seq), runs[0])
+
+
+def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
+    """Restore the last checkpoint of a run at or before an observation.
+
+    A checkpoint in an unknown format, or an inconsistent one, gives the last reports, but no past.
+
+    Args:
+        reader: The open recording.
+        run: The run that the checkpoint must belong to.
+        seq: The observation's number.
+
+    Returns:
+        The state and the checkpoint's row; None if there is no such checkpoint, or this version cannot read it.
+    """
+    row = reader.checkpoint(seq)
+    if row is not None and row.run == run.id:
+        with suppress(CheckpointError):
+            return restore_checked(row.state, row.fold), row
+    return None  # the observations are still there
+
+
+def _restore_series(reader: JournalReader, checkpoint: CheckpointRow, count: int) -> SeriesStore:
+    try:
+        rows = reader.samples(checkpoint.run, checkpoint.seq, count)
+        return restore_series(with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in rows)
+    except SamplesError:
+        return SeriesStore()
+
+
+# Related events
+
+
+def read_related_events(reader: JournalReader, number: int) -> tuple[RelatedEvent, ...] | None:
+    """Return the events most related to the event with this `number`, within `AROUND_NS` before and after it.
+
+    Returns:
+        The notable events that `most_related` selects; None if the event itself is not stored.
+
+    Raises:
+        sqlite3.Error: The file cannot be read.
+        DamagedError: Its contents are invalid.
+    """
+    event = reader.event(number)
+    if event is None:
+        return None
+    with reader.snapshot():
+        around = Search(reader, notable_around(event)).stored()
+        return most_related(event, number, [stored.id for stored in around], reader.event)

@@ -1,0 +1,528 @@
+"""Decodes message bodies that are not strictly in the documented form.
+
+There are two forms, which are distinguished by their fields alone: the documented API, and the Go gateway's
+(wire.md §3 has the differences). Each function here returns the documented form, and raises `UnreadableError` if
+a required field cannot be decoded.
+
+`PartialDecoder` decodes as much of a value as possible. An optional part that has a wrong type or exceeds its limit is
+left out and recorded. Null means unknown. A number may be written as a string, an integer as a float, and a node id
+as an integer. True is no number.
+"""
+
+import re
+from collections.abc import Callable, Iterator, Mapping, Sized
+from functools import cache
+from itertools import islice
+from typing import Annotated, Any, Final, TypeGuard, TypeVar
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.inspect import (
+    BoolType,
+    DictType,
+    FloatType,
+    IntType,
+    NoneType,
+    StrType,
+    StructType,
+    Type,
+    UnionType,
+    VarTupleType,
+)
+from msgspec.structs import replace
+
+from helios_protocol.messages import (
+    DISTRIBUTIONS,
+    MAX_INT64,
+    MAX_MEMBERS,
+    MAX_METRICS,
+    MAX_TEXT,
+    Body,
+    BoundedInt,
+    CustomMetrics,
+    HealthSummary,
+    Latency,
+    MetricsTable,
+    PeerChange,
+    PeerLatency,
+    Pong,
+    ServerError,
+    Snapshot,
+    SnapshotStatistics,
+    StateChange,
+    Stats,
+    Status,
+    Text,
+    Uptime,
+    UptimeHistory,
+    UptimeStatistics,
+    labelled_name,
+)
+from helios_protocol.timestamps import NS_PER_MS, parse_duration
+
+MAX_UNREAD: Final = 20
+_MAX_NAME_IN_PATH: Final = 60
+"""A path shows only this many characters of a name, because a name can be megabytes long."""
+
+_NUMBER: Final = re.compile(r"-?\d{1,30}(\.\d{1,30})?([eE][-+]?\d{1,2})?", re.ASCII)
+
+T = TypeVar("T")
+
+
+class UnreadableError(Exception):
+    """A required field could not be decoded; the message names it."""
+
+
+_type_info: Final[Callable[[Any], Type]] = cache(msgspec.inspect.type_info)
+
+
+class PartialDecoder:
+    """Converts parsed JSON to typed values with `read`, leaving out invalid optional parts. Use one per message.
+
+    Attributes:
+        unread: Paths of the parts that had a wrong type or were too large, and were left out; at most `MAX_UNREAD`.
+    """
+
+    def __init__(self) -> None:
+        self.unread: list[str] = []
+
+    def read(self, value: object, kind: type[T], path: str = "data") -> T:
+        """Decode as much of a value as possible, and add the paths of invalid optional parts to `unread`.
+
+        Args:
+            value: Parsed JSON.
+            kind: The msgspec type to convert to.
+            path: The place of `value` in its message, for errors and `unread`.
+
+        Raises:
+            UnreadableError: A required part is missing or invalid.
+        """
+        try:
+            return msgspec.convert(value, kind)
+        except msgspec.ValidationError:
+            read: T = self._read(value, _type_info(kind), path)
+            return read
+
+    def note(self, path: str) -> None:
+        """Add the path of an invalid part, such as "data.peers", to `unread`, unless that has `MAX_UNREAD` entries."""
+        if len(self.unread) < MAX_UNREAD:
+            self.unread.append(path)
+
+    def _read(self, value: Any, kind: Type, path: str) -> Any:
+        match kind:
+            case StrType() if isinstance(value, str):
+                _check_length(value, kind.max_length, path)
+                return value
+            case BoolType() if isinstance(value, bool):
+                return value
+            case NoneType() if value is None:
+                return None
+            case IntType() | FloatType() if (number := _as_number(value)) is not None:
+                return _number(number, path, is_whole=isinstance(kind, IntType))
+            case StructType() if isinstance(value, dict):
+                try:
+                    return msgspec.convert(value, kind.cls)  # most parts are valid, and this is fast
+                except msgspec.ValidationError:
+                    return self._struct(value, kind, path)
+            case DictType() if isinstance(value, dict):
+                return self._dict(value, kind, path)
+            case VarTupleType() if isinstance(value, list):
+                # All or nothing: a missing item would look like a removed one.
+                _check_length(value, kind.max_length, path)
+                return tuple(self._read(item, kind.item_type, f"{path}[{at}]") for at, item in enumerate(value))
+            case UnionType():
+                return self._union(value, kind, path)
+            case msgspec.inspect.AnyType():
+                return value
+            case _:
+                raise UnreadableError(f"`{path}` is missing or of a wrong type")
+
+    def _struct(self, value: dict[str, Any], kind: StructType, path: str) -> Any:
+        read: dict[str, Any] = {}
+        for field in kind.fields:
+            item = value.get(field.encode_name)
+            below = f"{path}.{field.encode_name}"
+            if field.required:
+                read[field.name] = self._read(item, field.type, below)
+            elif item is not None:
+                try:
+                    read[field.name] = self._read(item, field.type, below)
+                except UnreadableError:
+                    self.note(below)
+        return kind.cls(**read)
+
+    def _dict(self, value: dict[str, Any], kind: DictType, path: str) -> dict[str, Any]:
+        read: dict[str, Any] = {}
+        if kind.max_length is not None and len(value) > kind.max_length:
+            self.note(path)
+        for name, item in islice(value.items(), kind.max_length):
+            below = f"{path}.{name[:_MAX_NAME_IN_PATH]}"
+            try:
+                read[self._read(name, kind.key_type, below)] = self._read(item, kind.value_type, below)
+            except UnreadableError:
+                self.note(below)
+        if value and not read:
+            raise UnreadableError(f"nothing in `{path}` can be decoded")
+        return read
+
+    def _union(self, value: Any, kind: UnionType, path: str) -> Any:
+        count = len(self.unread)
+        for option in kind.types:
+            try:
+                return self._read(value, option, path)
+            except UnreadableError:
+                del self.unread[count:]
+        raise UnreadableError(f"`{path}` is missing or of a wrong type")
+
+
+def _check_length(value: Sized, max_length: int | None, path: str) -> None:
+    if max_length is not None and len(value) > max_length:
+        raise UnreadableError(f"`{path}` is too long: {len(value)}, the limit is {max_length}")
+
+
+def _number(value: float, path: str, *, is_whole: bool) -> float:
+    if is_whole:
+        if abs(value) <= MAX_INT64 and value == int(value):
+            return int(value)
+    else:
+        try:
+            return float(value)
+        except OverflowError:
+            pass  # an integer that is too large for a float
+    raise UnreadableError(f"`{path}` is not a number in the allowed range")
+
+
+# --- Bodies -----------------------------------------------------------------------------------------------------------
+
+
+_PeerLatencies = Annotated[dict[str, PeerLatency], Meta(max_length=MAX_MEMBERS)]
+
+
+class _StateChange(Struct, frozen=True, gc=False):
+    new_state: Text
+    old_state: Text = ""
+    term: BoundedInt = 0
+
+
+class _RestLatency(Struct, frozen=True, gc=False):
+    peers: _PeerLatencies | None = None
+    aggregated: Stats | None = None
+    health_summary: HealthSummary | None = None
+
+
+class _SpecLatency(Struct, frozen=True, gc=False):
+    aggregated: Annotated[dict[str, Stats], Meta(max_length=MAX_MEMBERS)] | None = None
+    peers: _PeerLatencies | None = None
+
+
+def status_of(data: Any, decoder: PartialDecoder) -> Status:
+    """Decode the body of a status message.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` is not an object, or has neither `node.id` nor `node_id`.
+    """
+    value = _with_text_ids(_object(data))
+    parts = {
+        "peers": [] if value.get("peers", ()) is None else value.get("peers"),  # Go writes an empty list as null
+        "uptime_stats": _with_uptime_ms(value.get("uptime_stats")),
+        "snapshot": _with_has_snapshot(value.get("snapshot")),
+        "custom_metrics": _table(value.get("custom_metrics") or None),
+    }
+    status = decoder.read({**value, **parts}, Status)
+    if status.node is not None and status.node.id:
+        return status.flattened()
+    if not status.node_id:
+        raise UnreadableError("a status needs `node_id` or `node.id`")
+    return replace(status, node=None)
+
+
+def state_change_of(data: Any, decoder: PartialDecoder) -> StateChange:
+    """Decode the body of a role change. The Go gateway fills in only the new state.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` has no valid `new_state`.
+    """
+    value = decoder.read(data, _StateChange)
+    return StateChange(value.old_state, value.new_state, value.term)
+
+
+def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
+    """Decode a membership change. `event_type` and `peer_address` are filled from their aliases if necessary.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: The kind of change or another required field is missing or invalid.
+    """
+    change = decoder.read(_with_text_ids(_object(data)), PeerChange)
+    event_type = change.event_type or change.event or change.action
+    if not event_type:
+        raise UnreadableError("a peer change needs `event_type` or `event`")
+    return replace(change, event_type=event_type, peer_address=change.peer_address or change.address or None)
+
+
+def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
+    """Decode latency by kind of RPC, by peer, or in the REST form. Null (Raft is disabled) gives no peers.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` has none of these forms.
+    """
+    if data in (None, {"aggregated": None}):
+        return Latency(peers={})
+    value = _object(data)
+    aggregated = value.get("aggregated")
+    peers = _by_id(value.get("peers"))
+    if isinstance(aggregated, dict) and all(isinstance(kind, dict) for kind in aggregated.values()):
+        guide = decoder.read({"aggregated": aggregated, "peers": peers}, _SpecLatency)
+        if guide.aggregated is None and guide.peers is None:
+            raise UnreadableError("nothing in `data.aggregated` can be read")
+        return Latency(aggregated=guide.aggregated, peers=guide.peers)
+    if not value or any(_is_peer(peer) for peer in value.values()):
+        return Latency(peers=decoder.read(_by_id(value), _PeerLatencies))
+    rest = decoder.read({**value, "peers": peers}, _RestLatency)
+    if rest.peers is None and rest.aggregated is None:
+        raise UnreadableError("a latency needs `aggregated`, `peers` or peers by their ids")
+    return Latency(peers=rest.peers, total=rest.aggregated, health_summary=rest.health_summary)
+
+
+def uptime_of(data: Any, decoder: PartialDecoder) -> Uptime:
+    """Decode the body of an uptime message, or convert the Go gateway's uptime statistics.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` has neither form.
+    """
+    value = _object(data)
+    if isinstance(value.get("current_uptime"), str):
+        return decoder.read(value, Uptime)
+    return decoder.read(_with_uptime_ms(value), UptimeStatistics).to_uptime()
+
+
+def uptime_history_of(data: Any, decoder: PartialDecoder) -> UptimeHistory:
+    """Decode the REST response with a node's uptime history.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` is not an object with `events`, `recent_sessions` or `stats`.
+    """
+    value = _object(data)
+    if not value.keys() & {"events", "recent_sessions", "stats"}:
+        raise UnreadableError("an uptime history needs `events`, `recent_sessions` or `stats`")
+    return decoder.read({**value, "stats": _with_uptime_ms(value.get("stats"))}, UptimeHistory)
+
+
+def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
+    """Decode the body of a snapshot message, or take the latest snapshot from the Go gateway's statistics.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` has neither form.
+    """
+    value = _object(data)
+    if _as_number(value.get("index")) is not None:
+        return decoder.read(value, Snapshot)
+    return decoder.read(_with_has_snapshot(value), SnapshotStatistics).latest()
+
+
+def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
+    """Decode custom metrics: a map by metric name, or a table that contains such a map.
+
+    Null or an empty map changes nothing. In a plain map, a null metric or a gauge that is NaN is listed in `removed`.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` has neither form.
+    """
+    if data in (None, {}):
+        return CustomMetrics({})
+    value = _object(data)
+    if _is_table(value):
+        table = decoder.read(_table(value), MetricsTable)
+        return CustomMetrics(table.metrics, is_complete=len(table.metrics) == table.total_metrics)
+
+    entries = dict(_flat_metrics(value))
+    metrics = {name: metric for name, metric in entries.items() if not _has_no_value(metric)}
+    table = decoder.read(_table(metrics), MetricsTable)
+    removed = (name for name in entries if name not in metrics)
+    return CustomMetrics(table.metrics, removed=tuple(islice(removed, MAX_METRICS)))
+
+
+def _flat_metrics(value: dict[str, Any]) -> Iterator[tuple[str, Any]]:
+    """Yield each metric under its name and labels, as Prometheus writes them. A name may have a list of metrics."""
+    for name, entry in value.items():
+        metrics = filter(None, entry) if isinstance(entry, list) else [entry]
+        for metric in metrics:
+            if isinstance(metric, dict):
+                yield labelled_name(name, metric.get("labels")), _with_totals(metric)
+            else:
+                yield name, metric
+
+
+def _has_no_value(metric: object) -> bool:
+    match metric:
+        # JSON has no NaN or infinity, so servers write null, or a text as Prometheus does.
+        case None | {"type": "gauge", "value": None | "NaN" | "+Inf" | "-Inf"}:
+            return True
+        case _:
+            return False
+
+
+def _with_totals(metric: dict[str, Any]) -> dict[str, Any]:
+    """Return a copy of a metric. A distribution gets its count as its value, and its sum."""
+    totals = metric["value"] if isinstance(metric.get("value"), dict) else metric
+    if "count" in totals and (metric.get("type") in DISTRIBUTIONS or "value" not in totals):
+        return metric | {"value": totals["count"], "sum": totals.get("sum")}
+    return dict(metric)
+
+
+def error_of(data: Any, decoder: PartialDecoder) -> ServerError:
+    """Decode a gateway's error. The text comes from `error` or else `message`, and is cut to `MAX_TEXT` characters.
+
+    Args:
+        data: The body as parsed JSON.
+        decoder: Collects the paths of invalid optional parts, which are left out.
+
+    Raises:
+        UnreadableError: `data` is not an object.
+    """
+    fields = dict(_object(data))
+    for key in ("error", "message"):
+        if isinstance(fields.get(key), str):
+            fields[key] = fields[key][:MAX_TEXT]
+
+    error = decoder.read(fields, ServerError)
+    if error.message and not error.error:
+        return replace(error, error=error.message)
+    return error
+
+
+_LENIENT: Final[dict[type[Body], Callable[[Any, PartialDecoder], Body]]] = {
+    Status: status_of,
+    StateChange: state_change_of,
+    PeerChange: peer_change_of,
+    Latency: latency_of,
+    Uptime: uptime_of,
+    UptimeHistory: uptime_history_of,
+    Snapshot: snapshot_of,
+    CustomMetrics: custom_metrics_of,
+    ServerError: error_of,
+    Pong: lambda _data, _decoder: Pong(),
+}
+"""These bodies also arrive in another form than that of their class."""
+
+
+def body_of(kind: type[Body], data: Any, decoder: PartialDecoder) -> Body:
+    """Decode a body of any dialect.
+
+    Args:
+        kind: The class of the expected body.
+        data: The parsed JSON of a message's `data`, or of a REST response.
+        decoder: Collects the optional parts that could not be decoded.
+
+    Raises:
+        UnreadableError: A required field is missing or invalid.
+    """
+    read = _LENIENT.get(kind)
+    return decoder.read(data, kind) if read is None else read(data, decoder)
+
+
+def _object(data: Any) -> dict[str, Any]:
+    if not isinstance(data, dict):
+        raise UnreadableError("`data` is missing or not an object")
+    return data
+
+
+def _with_text_ids(value: dict[str, Any]) -> dict[str, Any]:
+    def text(node: Any) -> Any:
+        return str(node) if type(node) is int else node
+
+    ids: dict[str, Any] = {key: text(value[key]) for key in ("node_id", "leader", "peer_id") if key in value}
+    if isinstance(peers := value.get("peers"), list) and len(peers) <= MAX_MEMBERS:
+        ids["peers"] = list(map(text, peers))
+    return value | ids
+
+
+def _is_peer(value: Any) -> bool:
+    # A peer can have any name, even "peers" or "aggregated", so only its fields show what it is.
+    return isinstance(value, dict) and isinstance(value.get("peer_id"), str)
+
+
+def _by_id(peers: Any) -> Any:
+    """Add to each peer the id that is its key."""
+    if not isinstance(peers, dict):
+        return peers
+    return {name: {**peer, "peer_id": name} if isinstance(peer, dict) else peer for name, peer in peers.items()}
+
+
+def _is_table(value: Mapping[str, Any]) -> bool:
+    """Return whether this is a table, and not a flat map with a metric that is called "metrics" or "total_metrics"."""
+    metrics = value.get("metrics")
+    total = value.get("total_metrics")
+    if metrics is None:
+        return _is_number(total)
+    return isinstance(metrics, dict) and not isinstance(metrics.get("type"), str) and not isinstance(total, dict)
+
+
+def _table(value: Any) -> Any:
+    """Return custom metrics of either form as a table. Its total is counted if the server does not send it."""
+    if not isinstance(value, dict):
+        return value
+    if not _is_table(value):
+        return {"metrics": value, "total_metrics": len(value)}
+    metrics = value.get("metrics") or {}
+    total = value.get("total_metrics")
+    return {**value, "metrics": metrics, "total_metrics": total if _is_number(total) else len(metrics)}
+
+
+def _with_uptime_ms(value: Any) -> Any:
+    """Add `current_uptime_ms` if only its text is there."""
+    if not isinstance(value, dict) or _is_number(value.get("current_uptime_ms")):
+        return value
+    text = value.get("current_uptime_str")
+    current_ns = parse_duration(text) if isinstance(text, str) and len(text) <= MAX_TEXT else None
+    return value if current_ns is None else {**value, "current_uptime_ms": current_ns // NS_PER_MS}
+
+
+def _with_has_snapshot(value: Any) -> Any:
+    """Add `has_snapshot` if only the index is there."""
+    if not isinstance(value, dict) or isinstance(value.get("has_snapshot"), bool):
+        return value
+    index = value.get("latest_snapshot_index")
+    return {**value, "has_snapshot": index > 0} if _is_number(index) else value
+
+
+def _as_number(value: Any) -> int | float | None:
+    """Return a number, also if it is written as a string; None for anything else."""
+    if isinstance(value, str) and _NUMBER.fullmatch(value):
+        return int(value) if value.lstrip("-").isdigit() else float(value)
+    return value if _is_number(value) else None
+
+
+def _is_number(value: Any) -> TypeGuard[int | float]:
+    return isinstance(value, int | float) and not isinstance(value, bool)

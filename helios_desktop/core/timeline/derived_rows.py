@@ -1,0 +1,492 @@
+"""The rows that do not follow from one event alone. They are few, and are kept in memory.
+
+These are faults and outages, periods without data, the start, and the events that one of those may already say.
+"""
+
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import accumulate, chain, groupby, pairwise
+from operator import attrgetter
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, final_rows, incident_row, open_rows
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.journal.manifest import MissingSpan
+from helios_desktop.core.journal.notes import Note
+from helios_desktop.core.journal.writer import NOT_FETCHED
+from helios_desktop.core.model.change_text import was_leader_already
+from helios_desktop.core.model.event import (
+    ConnectionEvent,
+    Event,
+    Fact,
+    Gap,
+    LatencyRise,
+    LeaderChange,
+    MonitorSuspended,
+    NodeReach,
+    NodeRestarted,
+    TermChange,
+    sanitize_line,
+)
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.model.incident import STABLE_NS, Incident
+from helios_desktop.core.model.member_report import Role, role_of
+from helios_desktop.core.model.text_utils import as_sentence, members_text, names_text
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.timeline.fault_bars import has_bar
+from helios_desktop.core.timeline.fault_rows import END_UNKNOWN, rows_of_incident
+from helios_desktop.core.timeline.grouping import ELECTION_PAUSE_NS
+from helios_desktop.core.timeline.row import Row, RowKind, event_row
+from helios_protocol.message_types import SUBSCRIPTIONS
+from helios_protocol.messages import StateChange
+from helios_protocol.sorting import sorted_names
+from helios_protocol.timestamps import NS, EpochNs
+
+CONTEXT_TYPES: Final = frozenset(
+    {"leader_change", "term_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
+    | {"connection_failed", "monitor_suspended", "subscription", "latency_rise", "latency_rise_ended"}
+)
+"""The rows of these events are made here."""
+_SAME_TIME_NS: Final = 12 * NS
+"""Reports of the same moment can be this far apart: two status periods, and a little more."""
+_TOGETHER_NS: Final = 2 * NS
+SHORTEST_GAP_NS: Final = 10 * NS
+_NO_END: Final = 2**62
+
+
+class PeriodIndex:
+    """Index of named, possibly overlapping time ranges.
+
+    Args:
+        named_periods: (name, range) pairs, in any order.
+    """
+
+    def __init__(self, named_periods: Iterable[tuple[str, RangeNs]]) -> None:
+        self._periods: dict[str, tuple[Sequence[int], list[int]]] = {}
+        for name, group in groupby(sorted(named_periods), lambda item: item[0]):
+            starts_ns, ends_ns = zip(*(period for _name, period in group), strict=True)
+            self._periods[name] = starts_ns, list(accumulate(ends_ns, max))
+
+    def cover(self, name: str, period: RangeNs, late_ns: int = _SAME_TIME_NS) -> bool:
+        """Return whether a period of that name contains `period`, as far as reports can tell."""
+        starts_ns, ends_ns = self._periods.get(name, ((), ()))
+        begun_count = bisect_right(starts_ns, period[0] + _SAME_TIME_NS)
+        return begun_count > 0 and period[1] <= ends_ns[begun_count - 1] + late_ns
+
+
+def _period(row: Row) -> RangeNs:
+    return row.at_ns, _NO_END if row.is_lasting else row.until_ns
+
+
+def _with_end(row: Row, until_ns: int) -> Row:
+    duration = length_text(row.at_ns, until_ns) if until_ns > row.at_ns else ""
+    end_ns = None if row.is_lasting else until_ns
+    return replace(row, duration=duration, duration_ns=max(0, until_ns - row.at_ns), end_ns=end_ns)
+
+
+def _without_end(row: Row) -> Row:
+    return replace(row, end_ns=None, is_end_unknown=True)
+
+
+def _no_data(since_ns: int, until_ns: int | None, reason: str) -> Row:
+    key = f"no data {since_ns}"
+    row = Row(key=key, at_ns=since_ns, kind=RowKind.OTHER, type="no_data", subject="No data.", rest=reason)
+    return replace(row, is_lasting=True) if until_ns is None else _with_end(row, until_ns)
+
+
+def note_row(note: Note) -> Row:
+    """Return the row of a note."""
+    subject = sanitize_line(note.text) or "Note"
+    row = Row(key=f"note {note.id}", at_ns=note.at_ns, kind=RowKind.NOTES, type="note", subject=subject, note=note)
+    return row if note.until_ns is None else _with_end(row, note.until_ns)
+
+
+class DerivedRowBuilder:
+    """Builds the timeline rows that depend on more than one event, such as incidents and periods without data.
+
+    Call `set_runs` if there are finished monitoring runs, then `add` for each event, and `rows` for the result.
+
+    Args:
+        is_recorded: Whether the oldest row says "Recording started." instead of "Monitoring started."
+
+    Attributes:
+        first_ns: When the first observation was received. The caller sets it; while it is None, there is no start row.
+    """
+
+    def __init__(self, *, is_recorded: bool) -> None:
+        self.first_ns: EpochNs | None = None
+        self._start_text = "Recording started." if is_recorded else "Monitoring started."
+
+        self._events: dict[int, tuple[Row, Fact]] = {}
+        self._reported_wins: dict[int, Row] = {}
+        # A node that is cut off raises its term for days, so these are kept out of the many passes over `_events`.
+        self._new_terms: dict[int, tuple[Row, TermChange]] = {}
+        self._incidents: dict[tuple[str, int], tuple[int, list[Row]]] = {}  # with the number of the last event
+
+        # These come from the finished runs.
+        self._final_rows: dict[tuple[str, int], IncidentRow] = {}
+        self._cut_rises: dict[LatencyRise, int] = {}
+        self._blind_spans: dict[int, int] = {}
+        self._run_ends_ns: list[EpochNs] = []
+        self._missing: Sequence[MissingSpan] = ()
+
+        # The result of `_settle` is reused until its inputs change.
+        self._settled_rows: list[Row] = []
+        self._settled_for: object = None
+
+    @property
+    def reported_wins(self) -> Mapping[int, Row]:
+        """The rows in which a node itself reported that it became leader, by the number of their event."""
+        return self._reported_wins
+
+    def add(self, number: int, event: Event) -> None:
+        """Remember an event about an incident, a won election or one of `CONTEXT_TYPES`. Others are ignored.
+
+        Args:
+            number: The number of the event in the log; -1 for an incident from before the first event.
+            event: The event. Per incident, the event with the highest number counts.
+        """
+        body = event.body
+        if isinstance(body, Incident):
+            if body.key not in self._incidents or number >= self._incidents[body.key][0]:
+                final_row = None if body.is_closed else self._final_rows.get(body.key)
+                rows = rows_of_incident(final_row or incident_row(body, event.at_ns))
+                self._incidents[body.key] = number, list(rows)
+        elif isinstance(body, TermChange):
+            self._new_terms[number] = event_row(number, event), body
+        elif event.type in CONTEXT_TYPES:
+            row = event_row(number, event)
+            if was_leader_already(event):
+                row = replace(row, kind=RowKind.OTHER)
+            self._events[number] = row, body
+        elif isinstance(body, StateChange) and not event.is_derived and role_of(body.new_state) is Role.LEADER:
+            self._reported_wins[number] = event_row(number, event)
+        else:
+            return
+        self._settled_for = None
+
+    def set_runs(self, ends: Iterable[ClusterState], missing: Sequence[MissingSpan]) -> None:
+        """Replace what is known about the finished runs. Call it before adding their events.
+
+        A run is one session of the monitor, from its start to its stop. A journal can contain several.
+
+        Args:
+            ends: The last state of each finished run, oldest first.
+            missing: The periods that were not recorded.
+        """
+        self._missing = missing
+        self._settled_for = None
+        self._run_ends_ns = []
+        self._blind_spans = {}
+
+        for state in ends:
+            self._run_ends_ns.append(state.now_ns)
+            self._cut_rises |= _lasting_rises(state)
+            self._blind_spans |= {span.since_ns: span.until_ns or state.now_ns for span in state.blind_spans}
+            for final_row in final_rows(state):
+                self._final_rows[final_row.incident.key] = final_row
+        self._run_ends_ns.sort()
+
+    def keep(self, is_kept: Callable[[int], bool]) -> None:
+        """Forget each event for whose number `is_kept` returns False."""
+        for by_number in (self._events, self._reported_wins, self._new_terms):
+            for number in [number for number in by_number if not is_kept(number)]:
+                del by_number[number]
+                self._settled_for = None
+
+        for key in [key for key, (number, _rows) in self._incidents.items() if number >= 0 and not is_kept(number)]:
+            del self._incidents[key]
+            self._settled_for = None
+
+    def rows(self, live: ClusterState | None, now_ns: EpochNs) -> list[Row]:
+        """Return the rows, in no order. Unless something has changed, only the ongoing rows are built again.
+
+        Args:
+            live: The current state of a live cluster; None for a file.
+            now_ns: The current time, which ends the durations of the rows that still last.
+        """
+        if live is None:
+            incidents = []
+        elif live.is_disconnected:
+            incidents = final_rows(live)
+        else:
+            incidents = open_rows(live, now_ns)
+        ongoing_rows = [row for incident in incidents for row in rows_of_incident(incident)]
+
+        inputs = (
+            self.first_ns,
+            None if live is None else live.blind_spans,
+            list(_lasting_rises(live)),
+            [(row.key, row.at_ns, row.is_lasting) for row in ongoing_rows],
+        )
+        if inputs != self._settled_for:
+            self._settled_rows = list(self._settle(live, ongoing_rows))
+            self._settled_for = inputs
+        return [_with_end(row, now_ns) if row.is_lasting else row for row in self._settled_rows] + ongoing_rows
+
+    def _settle(self, live: ClusterState | None, ongoing_rows: Sequence[Row]) -> Iterator[Row]:
+        """Yield all rows except `ongoing_rows`, which are those of open incidents."""
+        open_keys = {incident.key for incident in live.open_incidents} if live else set()
+        closed_rows: list[Row] = []
+        for key, (_number, rows) in self._incidents.items():
+            if key not in open_keys:
+                closed_rows += rows
+        yield from closed_rows
+
+        incident_rows = [*closed_rows, *ongoing_rows]
+        faults = PeriodIndex((row.fault.node, _period(row)) for row in incident_rows if row.fault is not None)
+        events = [self._events[number] for number in sorted(self._events)]
+
+        # Each of these takes the place of the event's row with that key, if there is one.
+        replacements = {row.key: row for row in chain(_subscriptions(events), self._start(events))}
+        replacements |= {row.key: row for row in self._elections_without_winner(events)}
+        for row, body in events:
+            if isinstance(body, MonitorSuspended):
+                gap = _no_data(body.since_ns, body.until_ns, "Helios Desktop was suspended.")
+                replacements[row.key] = replace(gap, key=row.key, type=row.type, event=row.event, observer=row.observer)
+        replacements |= {row.key: row for row in self._disconnections(events, faults, is_live=live is not None)}
+
+        # If several rows would say that nothing was seen, the row that knows the reason stays.
+        interruptions = [row for row in replacements.values() if row.duration_ns or row.is_lasting]
+        gaps = list(self._unrecorded_rows())
+        explanations = [*gaps, *interruptions, *filter(_leaves_nobody, incident_rows)]
+        gaps += self._blind_rows(live, explanations)
+        yield from gaps
+
+        troubles = PeriodIndex((row.fault.node, _period(row)) for row in incident_rows if row.fault and has_bar(row))
+        replacements |= _latency_rises(events, _lasting_rises(live), self._cut_rises, troubles)
+        silences = PeriodIndex(("", _period(row)) for row in (*interruptions, *gaps))
+        is_redundant = self._redundancy_test(events, faults, silences)
+        for row, body in events:
+            if row.key not in replacements:
+                yield replace(row, kind=RowKind.STEPS) if is_redundant(row, body) else row
+        yield from (row for row, _change in self._new_terms.values() if row.key not in replacements)
+        yield from replacements.values()
+
+    def _unrecorded_rows(self) -> Iterator[Row]:
+        for gap in self._missing:
+            if gap.lost or gap.reason != NOT_FETCHED or gap.until_ns - gap.since_ns >= SHORTEST_GAP_NS:
+                reason = as_sentence(f"nothing was recorded: {gap.reason_text}")
+                yield _no_data(gap.since_ns, gap.until_ns, sanitize_line(reason))
+
+    def _blind_rows(self, live: ClusterState | None, explanations: Iterable[Row]) -> Iterator[Row]:
+        """Yield a row per long period without reports, unless one of `explanations` covers it."""
+        spans: dict[int, int | None] = dict(self._blind_spans)
+        if live is not None:
+            spans |= {span.since_ns: span.until_ns for span in live.blind_spans}
+
+        explained_periods = PeriodIndex(("", _period(row)) for row in explanations)
+        for since_ns, until_ns in spans.items():
+            end_ns = until_ns or _NO_END
+            if end_ns - since_ns >= SHORTEST_GAP_NS and not explained_periods.cover("", (since_ns, end_ns)):
+                yield self._cut_off(_no_data(since_ns, until_ns, "The state of the cluster was not reported."))
+
+    def _redundancy_test(
+        self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, silences: PeriodIndex
+    ) -> Callable[[Row, Fact], bool]:
+        """Return the test of whether an event adds nothing to another row."""
+        wins = PeriodIndex((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._reported_wins.values())
+        inferred_wins = [row for row, _body in events if row.is_election]
+        repeated_keys = _repeated_wins([*self._reported_wins.values(), *inferred_wins])
+        crashes = PeriodIndex((_name(row), _period(row)) for row, _body in events if row.type == "node_crashed")
+
+        def is_redundant(row: Row, body: Fact) -> bool:
+            node = _name(row)
+            period = _period(row)
+            match body:
+                case LeaderChange(term=term):
+                    is_reported = wins.cover(f"{node} {term or 0}", period) or wins.cover(f"{node} 0", period)
+                    return is_reported or row.key in repeated_keys
+                case NodeRestarted():  # it is only noticed with the next uptime
+                    return faults.cover(node, period, STABLE_NS) or crashes.cover(node, period)
+                case NodeReach():
+                    return faults.cover(node, period) or silences.cover("", period, late_ns=0)
+                case Gap(cause=cause):
+                    return cause != "lost"
+                case _:
+                    return isinstance(body, ConnectionEvent | LatencyRise)
+
+        return is_redundant
+
+    def _start(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
+        """Yield the oldest row, which also names the leader if one was reported at once."""
+        if (at_ns := self.first_ns) is None:
+            return
+
+        start = Row(key="begin", at_ns=at_ns, kind=RowKind.OTHER, type="start", subject=self._start_text)
+        change = next((row for row, body in events if isinstance(body, LeaderChange)), None)
+        if change is not None and change.kind is RowKind.OTHER and 0 <= change.at_ns - at_ns <= _SAME_TIME_NS:
+            start = replace(start, rest=f"{change.text.removesuffix('.')}.")
+            yield replace(change, kind=RowKind.STEPS)
+        yield start
+
+    def _elections_without_winner(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
+        """Return one row per series of new terms, unless it ends with a known leader. A follower may not name it."""
+        wins = [*self._reported_wins.values(), *(row for row, body in events if isinstance(body, LeaderChange))]
+        won_terms = {row.term for row in wins}
+        if None in won_terms:
+            wins_without_term = PeriodIndex(("", _period(row)) for row in wins if row.term is None)
+            rises = self._new_terms.values()
+            won_terms |= {change.new_term for row, change in rises if wins_without_term.cover("", _period(row))}
+
+        elections: list[list[tuple[Row, TermChange]]] = []
+        open_until_ns = 0
+        for number in sorted(self._new_terms):
+            row, change = self._new_terms[number]
+            if row.at_ns >= open_until_ns:
+                elections.append([])
+            elections[-1].append(self._new_terms[number])
+            open_until_ns = row.at_ns + ELECTION_PAUSE_NS
+
+            if change.new_term in won_terms:
+                elections.pop()
+                open_until_ns = 0
+        return map(_election_row, elections)
+
+    def _disconnections(
+        self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, *, is_live: bool
+    ) -> Iterator[Row]:
+        """Yield one row for the connections that were lost together, unless faults of their nodes explain that."""
+        groups: list[list[Row]] = []
+        open_until_ns: dict[str, EpochNs] = {}  # further attempts belong to the same row
+        back_ns = defaultdict[str, list[int]](list)
+        for row, body in events:
+            if isinstance(body, Gap) and body.cause == "disconnected":
+                back_ns[row.observer].append(row.at_ns)
+                open_until_ns.pop(row.observer, None)
+            elif isinstance(body, ConnectionEvent) and open_until_ns.get(row.observer, 0) < row.at_ns:
+                open_until_ns[row.observer] = _next_time(self._run_ends_ns, row.at_ns)
+                if faults.cover(_name(row), _period(row), late_ns=0):
+                    continue
+                if not groups or not 0 <= row.at_ns - groups[-1][0].at_ns <= _TOGETHER_NS:
+                    groups.append([])
+                groups[-1].append(row)
+
+        for group in groups:
+            until_ns = max(
+                min(_next_time(back_ns[row.observer], row.at_ns), _next_time(self._run_ends_ns, row.at_ns))
+                for row in group
+            )
+            row = _disconnection_row(group)
+            if until_ns == _NO_END:
+                yield replace(row, is_lasting=is_live)
+            else:
+                yield self._cut_off(_with_end(row, until_ns))
+
+    def _cut_off(self, row: Row) -> Row:
+        """Mark the end of a period as unknown if it is only the end of a run."""
+        return _without_end(row) if row.end_ns in self._run_ends_ns else row
+
+
+def _name(row: Row) -> str:
+    return row.nodes[0] if row.nodes else row.observer
+
+
+def _disconnection_row(group: Sequence[Row]) -> Row:
+    """Merge the rows of connections that were lost together."""
+    first = group[0]
+    verb = "could not connect" if first.type == "connection_failed" else "lost its connection"
+    names = members_text(sorted_names({_name(row) for row in group}))
+    full_stop = "" if first.rest.startswith("(") else "."
+    return replace(
+        first,
+        severity=Severity.WARNING,
+        nodes=tuple(sorted_names({node for row in group for node in row.nodes})),
+        subject=sanitize_line(f"Helios Desktop {verb} to {names}{full_stop}"),
+    )
+
+
+def _election_row(attempts: Sequence[tuple[Row, TermChange]]) -> Row:
+    """Merge the rows of new terms that followed each other."""
+    first, first_change = attempts[0]
+    last, last_change = attempts[-1]
+    term = last_change.new_term
+
+    # After a gap, `first.rest` says that the time is uncertain, and then so is the length.
+    when = first.rest
+    if not when and last.at_ns - first.at_ns >= NS:
+        when = f"over {length_text(first.at_ns, last.at_ns)}"
+    rise = f"the term rose from {first_change.old_term} to {term} {when}".rstrip()
+    rest = f"No leader is known for term {term}."
+    return replace(first, kind=RowKind.ELECTIONS, subject=as_sentence(rise), rest=rest, term=term)
+
+
+def _repeated_wins(wins: Iterable[Row]) -> set[str]:
+    """Return the keys of the wins that name the node and the term of the win before, however much later.
+
+    Only neighbours are compared, because terms begin again in a cluster that has lost its data.
+    """
+    pairs = pairwise(sorted(wins, key=attrgetter("position")))
+    return {row.key for before, row in pairs if before.nodes == row.nodes and before.term in (None, row.term)}
+
+
+def _next_time(times_ns: Sequence[int], at_ns: int) -> int:
+    """Return the first of the sorted times from `at_ns` on."""
+    place = bisect_right(times_ns, at_ns - 1)
+    return times_ns[place] if place < len(times_ns) else _NO_END
+
+
+def _leaves_nobody(row: Row) -> bool:
+    """Return whether the row says that no member ran, so that there could be no data."""
+    if row.fault is None or row.incident is None or row.incident.votes is None:
+        return False
+    return row.fault.is_proved_stop and not row.incident.votes.left
+
+
+def _lasting_rises(state: ClusterState | None) -> dict[LatencyRise, int]:
+    """Return the rises that last, each with the time of its last value."""
+    if state is None:
+        return {}
+    levels = (level for observer in state.observers.values() for level in observer.latency_levels.values())
+    return {level.rise: level.last_ns for level in levels if level.rise}
+
+
+def _latency_rises(
+    events: Iterable[tuple[Row, Fact]],
+    lasting: Collection[LatencyRise],
+    cut_ns: Mapping[LatencyRise, int],
+    faults: PeriodIndex,
+) -> Iterator[tuple[str, Row]]:
+    """Yield (key of the replaced row, new row) per rise. It replaces the row of the message with the peak."""
+    peaks: dict[object, Row] = {}
+    latest: dict[object, LatencyRise] = {}
+    for row, body in events:
+        if isinstance(body, LatencyRise):
+            key = row.observer, body.peer or body.rpc, body.since_ns
+            latest[key] = body
+            if body.until_ns is None:
+                peaks[key] = row
+
+    for name, peak in peaks.items():
+        rise = latest[name]
+        until_ns = rise.until_ns or cut_ns.get(rise, peak.at_ns)
+        # A fault of either end or of the whole cluster says more, and the median stays high for a while after it.
+        suspects = (rise.node_id, rise.peer, "") if rise.peer else ()
+        if any(faults.cover(node, (rise.since_ns, until_ns), STABLE_NS) for node in suspects):
+            continue
+
+        row = replace(peak, key=f"rise {name}", at_ns=rise.since_ns, is_lasting=rise in lasting)
+        row = _with_end(row, until_ns)
+        if not (rise.is_end_seen or row.is_lasting):
+            duration = f"> {row.duration}" if row.duration else ""
+            row = replace(_without_end(row), rest=END_UNKNOWN, duration=duration)
+        yield peak.key, row
+
+
+def _subscriptions(events: Iterable[tuple[Row, Fact]]) -> Iterator[Row]:
+    """Yield one row for the subscriptions that the user turned off or on together."""
+    switches: dict[tuple[str, int], tuple[Row, list[str]]] = {}
+    for row, body in events:
+        if row.type == "subscription" and isinstance(body, Gap) and body.topic is not None:
+            word = "off" if body.until_ns is None else "on"
+            _first_row, names = switches.setdefault((word, row.at_ns), (row, []))
+            names.append(SUBSCRIPTIONS[body.topic].name)
+
+    for (word, _at_ns), (row, names) in switches.items():
+        topics = "all" if len(names) == len(SUBSCRIPTIONS) else names_text(names)
+        noun = "Subscriptions" if len(names) > 1 else "Subscription"
+        yield replace(row, subject=f"{noun} turned {word}: {topics}.", nodes=())

@@ -1,0 +1,252 @@
+"""The rows of an incident: one for each fault, and one for each outage."""
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from helios_desktop.core.cluster.incidents.faults import FOR_S, JOIN_NS, is_pattern, with_observed_faults
+from helios_desktop.core.cluster.incidents.rows import IncidentRow
+from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.model.event import sanitize_line
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import Zone, length_text, row_time_text
+from helios_desktop.core.model.incident import Certainty, EndReason, Fault, Incident, Outage, nodes_of
+from helios_desktop.core.model.text_utils import as_sentence, capitalized, members_text, names_text
+from helios_desktop.core.timeline.row import Row, RowKind
+from helios_protocol.sorting import sorted_names
+
+END_UNKNOWN: Final = "Its end was not recorded."
+
+
+def rows_of_incident(record: IncidentRow) -> Iterator[Row]:
+    """Yield one row per fault of an incident, then one row per outage."""
+    incident = with_observed_faults(record.incident)
+    if not record.is_open:
+        incident = incident.cut_off(record.last_ns)
+    name = f"{incident.subject} {incident.opened_ns}"
+
+    repeats = Counter[tuple[str, str]]()
+    for fault in incident.faults:
+        repeats[fault.cause, fault.node] += 1
+        key = f"fault {name} {fault.cause} {fault.node} {repeats[fault.cause, fault.node]}"
+        yield _fault_row(key, fault, record, _fault_remarks(fault, incident, record.writes))
+
+    possible_causes = [fault for fault in incident.faults if _can_explain(fault) and not is_pattern(fault)]
+    for place, outage in enumerate(incident.outages):
+        yield _outage_row(f"outage {name} {place}", outage, record, possible_causes)
+
+
+def _fault_remarks(fault: Fault, incident: Incident, writes: str) -> str:
+    """Return the sentences that follow the subject of a fault's row, or ""."""
+    is_cut_off = fault.until_ns is not None and not fault.is_end_seen and _has_end(fault)
+    if is_cut_off:
+        remarks = END_UNKNOWN
+    elif incident.outages or _is_effect(fault):
+        remarks = ""
+    else:
+        remarks = writes
+
+    if fault.cause == "silent" and fault.until_ns is None:
+        remarks = f"{fault.detail}. {remarks}".rstrip()
+    if not fault.is_begin_seen and _has_end(fault):
+        remarks = f"It may have begun earlier. {remarks}".rstrip()
+    return remarks
+
+
+def _fault_duration(fault: Fault, incident: Incident, until_ns: int) -> str:
+    is_lasting = fault.until_ns is None
+    has_duration = not incident.is_countdown if is_lasting else _has_end(fault) and not fault.is_length_unknown
+    if not has_duration or until_ns <= fault.since_ns:
+        return ""
+
+    length = length_text(fault.since_ns, until_ns)
+    if not is_lasting and not (fault.is_begin_seen and fault.is_end_seen):
+        return f"> {length}"
+    return f"up to {length}" if fault.is_past else length
+
+
+def _fault_row(key: str, fault: Fault, incident_row: IncidentRow, rest: str) -> Row:
+    node = fault.node
+    if fault.cause in RULES:
+        subject = phrase([fault], is_present=True, is_leader=bool(node) and fault.was_leader)
+    else:
+        subject = f"{node or 'the cluster'}: {fault.cause_text}"
+
+    is_lasting = fault.until_ns is None
+    until_ns = fault.until_ns or incident_row.last_ns
+    is_loss = _is_loss(fault, incident_row.incident, until_ns)
+    if is_loss:
+        kind = RowKind.FAULTS
+        severity = max(fault.severity, Severity.WARNING)
+    else:
+        kind = _fault_kind(fault, incident_row.incident)
+        severity = fault.severity
+
+    return Row(
+        key=key,
+        at_ns=fault.since_ns,
+        kind=kind,
+        type="fault",
+        severity=severity,
+        nodes=nodes_of([fault]),
+        subject=sanitize_line(as_sentence(subject, node)),
+        rest=rest,
+        duration=_fault_duration(fault, incident_row.incident, until_ns),
+        duration_ns=max(0, until_ns - fault.since_ns),
+        is_lasting=is_lasting,
+        is_loss=is_loss,
+        end_ns=fault.until_ns if fault.is_end_seen else None,
+        is_end_unknown=not (is_lasting or fault.is_end_seen),
+        incident=incident_row.incident,
+        fault=fault,
+    )
+
+
+def _is_loss(fault: Fault, incident: Incident, until_ns: int) -> bool:
+    if not fault.node or (fault.cause in RULES and RULES[fault.cause].scope is not Scope.CAUSE):
+        return False
+    if fault.cause in {"stopped", "frozen"}:
+        return True  # these are also proved afterwards
+
+    spans = (span for span in incident.spans if span.node == fault.node and span.cause == fault.cause)
+    return any(span.is_lost and span.since_ns <= until_ns and fault.since_ns <= span.until_ns for span in spans)
+
+
+def end_sentence(row: Row, zone: Zone) -> str:
+    """Return when a fault or an outage was over, such as `Back at 10:12:26.`; "" for other rows, or without an end."""
+    words = end_words(row)
+    if row.end_ns is None or not words:
+        return ""
+    return f"{words} {row_time_text(row.end_ns, row.at_ns, zone)}."
+
+
+def end_words(row: Row) -> str:
+    """Return `end_sentence` without its time, such as `Back at`."""
+    if row.end_ns is None:
+        return ""
+    if row.type == "outage":
+        return "Resumed by"
+    if row.fault is None or not _has_end(row.fault) or row.fault.ending is EndReason.EXPIRED:
+        return ""
+
+    next_faults = row.incident.faults_of(row.fault.node, row.end_ns, row.end_ns + JOIN_NS) if row.incident else ()
+    is_back = row.is_loss and row.fault.ending is not EndReason.REMOVED and all(map(is_pattern, next_faults))
+    return "Back at" if is_back else "Ended at"
+
+
+def _fault_kind(fault: Fault, incident: Incident) -> RowKind:
+    """A fault that only repeats another row is a step. If it looks planned or did no harm, its kind is `OTHER`."""
+    if fault.cause == "leader_change" or (fault.cause == "membership_change" and fault.severity < Severity.WARNING):
+        return RowKind.STEPS
+    is_repeat = _is_effect(fault) and not RULES[fault.cause].has_duration
+    harmful_outages = (outage for outage in incident.outages if outage.is_harmful)
+    if is_repeat and any(_is_during(fault, outage) for outage in harmful_outages):
+        return RowKind.STEPS
+    return RowKind.FAULTS if fault.severity >= Severity.WARNING else RowKind.OTHER
+
+
+def _has_end(fault: Fault) -> bool:
+    return fault.cause not in RULES or RULES[fault.cause].has_end
+
+
+def _can_explain(fault: Fault) -> bool:
+    """A note about a moment, such as a change of the members, lingers for a while without doing harm."""
+    return fault.cause in RULES and (fault.severity >= Severity.WARNING or _has_end(fault))
+
+
+def _is_effect(fault: Fault) -> bool:
+    return fault.cause in RULES and RULES[fault.cause].scope is Scope.EFFECT
+
+
+def _is_during(fault: Fault, outage: Outage) -> bool:
+    has_ended = fault.until_ns is not None and fault.until_ns < outage.began_ns.earliest - JOIN_NS
+    return not has_ended and (outage.ended_ns is None or fault.since_ns <= outage.ended_ns)
+
+
+def _outage_row(key: str, outage: Outage, incident_row: IncidentRow, faults: Sequence[Fault]) -> Row:
+    is_lasting = incident_row.is_open and outage.is_lasting
+    is_end_unknown = not (incident_row.is_open or outage.is_end_seen)
+
+    concurrent_faults = [fault for fault in faults if _is_during(fault, outage)]
+    causes = [fault for fault in concurrent_faults if not _is_effect(fault)]
+    if all(fault.is_begin_seen and fault.since_ns > outage.began_ns.latest + JOIN_NS for fault in causes):
+        causes = list(filter(_is_effect, concurrent_faults))  # what came later did not cause it
+    subject, rest = _outage_sentence(outage, incident_row.incident, causes, is_lasting=is_lasting)
+
+    if outage.is_harmful:
+        kind = RowKind.OUTAGES
+        row_type = "outage"
+        severity = Severity.CRITICAL
+    else:
+        kind = RowKind.OTHER
+        row_type = "pause"
+        severity = Severity.WARNING if outage.has_minimum else Severity.NOTICE
+
+    return Row(
+        key=key,
+        at_ns=outage.began_ns.latest,
+        kind=kind,
+        type=row_type,
+        severity=severity,
+        nodes=nodes_of(causes) or outage.observed,
+        subject=sanitize_line(subject),
+        rest=sanitize_line(f"{rest} {END_UNKNOWN}" if is_end_unknown else rest),
+        duration=outage.text if outage.for_text else "",
+        duration_ns=outage.shortest_ns,
+        is_lasting=is_lasting,
+        end_ns=outage.ended_ns if outage.is_end_seen else None,
+        is_end_unknown=is_end_unknown,
+        incident=incident_row.incident,
+        outage=outage,
+    )
+
+
+def _outage_sentence(
+    outage: Outage, incident: Incident, causes: Sequence[Fault], *, is_lasting: bool
+) -> tuple[str, str]:
+    """Return what happened to writes, and why."""
+    what = _effect(outage, is_lasting=is_lasting)
+    nodes = nodes_of(causes)
+    phrases = [phrase(part, is_present=is_lasting) for part in parts_by_cause(causes)]
+    why = as_sentence(names_text(phrases), *nodes) if causes else ""
+
+    if outage.certainty is Certainty.LOCAL:
+        others = members_text(outage.unobserved) or "the others"
+        doubt = f"Without reports from {others}, it is unknown whether the rest {'can' if is_lasting else 'could'}."
+        return as_sentence(what, *outage.observed), f"{why} {doubt}" if nodes else doubt
+
+    if lost_nodes := missing_voters(outage, incident, nodes):
+        reason = f"there {'is' if is_lasting else 'was'} no quorum without {members_text(lost_nodes)}."
+        return f"{capitalized(what)}:", reason
+
+    if what in why.lower():
+        return why, ""  # it already names the effect, as “Writes are refused (full database).” does
+    if nodes and _has_failed_elections(outage, incident):
+        # The known faults leave a quorum, so they are not the whole explanation.
+        why += f" No candidate {'gets' if is_lasting else 'got'} the votes of a majority."
+    return as_sentence(what), why
+
+
+def _has_failed_elections(outage: Outage, incident: Incident) -> bool:
+    """Return whether the cluster was seen without a leader during an outage, for longer than a normal election."""
+    spans = (span for span in incident.spans if span.cause == "no_leader" and span.held_s >= FOR_S)
+    return any(span.since_ns <= outage.lasted_until_ns and outage.began_ns.latest <= span.last_ns for span in spans)
+
+
+def missing_voters(outage: Outage, incident: Incident, nodes: Sequence[str]) -> Sequence[str]:
+    """Return the lost members among the `nodes` of an outage's row; none unless the quorum was lost with them."""
+    votes = incident.votes
+    if not outage.is_harmful or votes is None:
+        return ()
+    lost_nodes = sorted_names({span.node for span in incident.spans if span.is_lost} & {*nodes})
+    return lost_nodes if max(votes.left, votes.voters - len(lost_nodes)) < votes.quorum else ()
+
+
+def _effect(outage: Outage, *, is_lasting: bool) -> str:
+    if outage.certainty is Certainty.LOCAL:
+        return f"{outage.observed_text} cannot write" if is_lasting else outage.effect
+    if outage.is_lasting:
+        return f"writes {'are' if is_lasting else 'were'} {outage.verb}"
+    return outage.effect

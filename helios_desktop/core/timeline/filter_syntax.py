@@ -1,0 +1,239 @@
+"""Parses, formats and completes the text of the timeline's filter.
+
+An example: `node:node3 type:leader_change -source:node1 election -snapshot`.
+"""
+
+import re
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from datetime import UTC
+from typing import Final
+
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.model.formatting import Zone, date_time_text, zone_of
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.recordings.time_parser import TimeParseError, parse_instant, resolve
+from helios_protocol.message_types import types_of
+from helios_protocol.timestamps import EpochNs
+from helios_protocol.topics import Topic
+
+KEYS: Final = ("node", "type", "severity", "source", "topic", "since", "until")
+_SEVERITIES: Final = {severity.name.lower(): severity for severity in Severity}
+_DATE_AND_CLOCK: Final = r'\d{4}-\d\d-\d\d \d\d?:\d\d[^\s,"]*'
+_VALUE: Final = rf'(?:{_DATE_AND_CLOCK}|"(?:[^"\\]|\\.)*"?|[^\s,"]+)'
+_TOKEN: Final = re.compile(
+    rf"(?P<not>-?)(?P<key>{'|'.join(KEYS)}):(?P<values>(?:{_VALUE}|,)*)(?!\S)"
+    r"|/(?P<pattern>(?:[^/\\]|\\.)+)/(?!\S)"
+    r'|(?P<quoted>"(?:[^"\\]|\\.)*"?)(?!\S)'
+    r'|-(?P<hidden>"[^"]+"(?!\S)|\S+)'
+    r'|(?P<word>\w+[:=]"[^"]*"(?!\S)|\S+)',
+    re.DOTALL,
+)
+_VALUES: Final = re.compile(_VALUE, re.DOTALL)
+_NOT_EXCLUDABLE: Final = re.compile(r"-(since:.*|until:.*|/.+/)")
+_OPERATOR: Final = re.compile(r"^(?:OR|AND|NOT|&)$|<>|[<>]=?|[!=][=~]|[≠≤≥\uff1c\uff1e]|\uff01\uff1d|&&|\|\|?|^!")
+_LITERAL: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|<?->|<\w+>|(?<=\w{8})==$', re.DOTALL)
+"""Text that only resembles an operator: quotations, arrows, placeholders such as Go's `<nil>`, and Base64 padding."""
+_PLAIN: Final = re.compile(r'[^\s,"]+')
+
+
+class FilterTextError(ValueError):
+    """A value is unknown or invalid. The message is a sentence for the user."""
+
+
+def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> EventFilter:
+    """Parse the text of the timeline's filter.
+
+    Args:
+        text: Terms separated by spaces: `key:a,b` with one of `KEYS`, words, phrases in quotes, and a
+            `/regular expression/`. A leading `-` excludes a word, a phrase or the named values. "" selects everything.
+        data_ns: The start and the end of all data, which give times such as `10:30` and `30m` their meaning.
+        zone: The zone of times without an offset.
+
+    Raises:
+        FilterTextError: A severity, a topic or a time is invalid, an operator is unsupported, or there are two
+            regular expressions.
+        PatternError: The regular expression is invalid.
+    """
+    words: list[str] = []
+    hidden: list[str] = []
+    pattern = ""
+    names: dict[tuple[str, bool], frozenset[str]] = {}
+    times: dict[str, int] = {}
+
+    for token in _TOKEN.finditer(text):
+        _check_syntax(token)
+        if token["pattern"] is not None:
+            if pattern:
+                raise FilterTextError("A filter can have only one regular expression: combine them, as in /a|b/.")
+            pattern = token["pattern"].replace(r"\/", "/")
+        elif token["hidden"] is not None:
+            hidden.append(_as_phrase(token["hidden"]))
+        elif token["key"] is None:
+            words.append(_as_phrase(token["word"] or _unquoted(token["quoted"])))
+        elif values := [_unquoted(value) for value in _VALUES.findall(token["values"])]:
+            key = token["key"]
+            is_hidden = bool(token["not"])
+            if key in ("since", "until"):
+                times[key] = _parse_time(values[0], data_ns, zone)
+                continue
+            new_names = frozenset(values)
+            if key == "topic":
+                topics = (Topic(_parse_name("topic", value, list(Topic))) for value in values)
+                key = "type"
+                new_names = frozenset().union(*map(types_of, topics))
+            names[key, is_hidden] = names.get((key, is_hidden), frozenset()) | new_names
+
+    severities = _severities(names)
+    event_filter = EventFilter(
+        types=names.get(("type", False)),
+        hidden_types=names.get(("type", True), frozenset()),
+        text=" ".join(" ".join(words).split()),
+        hidden_text=" ".join(hidden),
+        severities=severities,
+        nodes=names.get(("node", False)),
+        hidden_nodes=names.get(("node", True), frozenset()),
+        observers=names.get(("source", False)),
+        hidden_observers=names.get(("source", True), frozenset()),
+        pattern=pattern,
+        since_ns=times.get("since"),
+        until_ns=times.get("until"),
+    )
+    TextMatcher(event_filter)  # raises if the regular expression is invalid
+    return event_filter
+
+
+def filter_text(event_filter: EventFilter, zone: Zone = UTC) -> str:
+    """Return the text that `parse_filter` reads as this filter in `zone`, "" if it selects everything.
+
+    An empty set of types, severities, nodes or gateways, which selects nothing, cannot be written.
+    """
+    parts = [
+        *_name_terms("node", event_filter.nodes, event_filter.hidden_nodes),
+        *_type_terms(event_filter.types, ""),
+        *_type_terms(event_filter.hidden_types, "-"),
+    ]
+    if event_filter.severities:
+        parts.append("severity:" + ",".join(severity.name.lower() for severity in sorted(event_filter.severities)))
+    parts += _name_terms("source", event_filter.observers, event_filter.hidden_observers)
+    for key, at_ns in (("since", event_filter.since_ns), ("until", event_filter.until_ns)):
+        if at_ns is not None:
+            digits = next(digits for digits in (0, 3, 6, 9) if at_ns % 10 ** (9 - digits) == 0)
+            parts.append(f"{key}:{date_time_text(at_ns, zone, digits=digits)}")
+    parts += [word if _is_plain_word(word) else _quoted(word) for word in event_filter.text.split()]
+    parts += [f"-{word}" for word in event_filter.hidden_text.split()]
+    if event_filter.pattern:
+        parts.append(
+            "/" + re.sub(r"\\.|/", lambda found: r"\/" if found[0] == "/" else found[0], event_filter.pattern) + "/"
+        )
+    return " ".join(parts)
+
+
+def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]:
+    """Complete the last word of a filter text with a key, or after the colon with a value.
+
+    Args:
+        text: What the user has typed so far.
+        values: The possible values by key, such as `{"node": ["node1"]}`. Types, severities and topics are built in.
+
+    Returns:
+        The whole text for each completion, not only the last word.
+    """
+    before, space, last = text.rpartition(" ")
+    sign = "-" if last.startswith("-") else ""
+    word = last.removeprefix("-")
+    key, colon, typed = word.partition(":")
+    if not colon:
+        # One letter is more often a unit, as in “2 s”, than the beginning of a key.
+        if len(word) < 2:
+            return []
+        return [f"{before}{space}{sign}{name}:" for name in KEYS if name.startswith(word)]
+
+    listed, comma, part = typed.rpartition(",")
+    start = f"{before}{space}{sign}{key}:{listed}{comma}"
+    choices: Mapping[str, Iterable[str]] = {"type": EVENT_TYPES, "severity": _SEVERITIES, "topic": Topic, **values}
+    return [
+        start + _value(name)
+        for name in sorted(choices.get(key, ()))
+        if name.lower().startswith(part.lower()) and name != part
+    ]
+
+
+def _check_syntax(token: re.Match[str]) -> None:
+    if _NOT_EXCLUDABLE.fullmatch(token[0]):
+        raise FilterTextError(f"“{token[0]}” is not possible: a minus excludes only words and names.")
+    if token["pattern"] is None and (operator := _find_operator(token[0])):
+        raise FilterTextError(
+            f'Unsupported operator “{operator}”. Try /term [7-9]/, /a|b/, -word to exclude, or "quotes".'
+        )
+
+
+def _find_operator(term: str) -> str | None:
+    match = _OPERATOR.search(_LITERAL.sub(" ", term))
+    return match[0] if match else None
+
+
+def _name_terms(key: str, names: frozenset[str] | None, hidden: frozenset[str]) -> list[str]:
+    return [f"{sign}{key}:{_value_list(some)}" for sign, some in (("", names), ("-", hidden)) if some]
+
+
+def _type_terms(types: frozenset[str] | None, sign: str) -> list[str]:
+    if not types:
+        return []
+    topic = next((topic for topic in Topic if types_of(topic) == types), None)
+    return [f"{sign}type:{_value_list(types)}" if topic is None else f"{sign}topic:{topic.value}"]
+
+
+def _value_list(names: frozenset[str]) -> str:
+    return ",".join(map(_value, sorted(names)))
+
+
+def _value(name: str) -> str:
+    return name if _PLAIN.fullmatch(name) and not _OPERATOR.search(name) else _quoted(name)
+
+
+def _quoted(text: str) -> str:
+    return '"' + re.sub(r'["\\]', lambda found: "\\" + found[0], text) + '"'
+
+
+def _unquoted(value: str) -> str:
+    if not value.startswith('"'):
+        return value
+    return re.sub(r"\\(.)", r"\1", value[1:].removesuffix('"') if len(value) > 1 else "", flags=re.DOTALL)
+
+
+def _as_phrase(text: str) -> str:
+    """Join words into one search word, whose tokens must follow each other."""
+    return "-".join(text.split())
+
+
+def _is_plain_word(word: str) -> bool:
+    token = _TOKEN.fullmatch(word)
+    return token is not None and token["word"] == word and not _find_operator(word)
+
+
+def _severities(names: Mapping[tuple[str, bool], frozenset[str]]) -> frozenset[Severity] | None:
+    wanted, hidden = (names.get(("severity", is_hidden)) for is_hidden in (False, True))
+    if wanted is None and hidden is None:
+        return None
+    selected = frozenset(Severity) if wanted is None else frozenset(map(_parse_severity, wanted))
+    return selected - frozenset(map(_parse_severity, hidden or ()))
+
+
+def _parse_severity(name: str) -> Severity:
+    return _SEVERITIES[_parse_name("severity", name, _SEVERITIES)]
+
+
+def _parse_name(key: str, prefix: str, names: Collection[str]) -> str:
+    """Return the first of `names`, the values of a key, that begins with `prefix`."""
+    for name in names:
+        if name.startswith(prefix.lower()):
+            return name
+    raise FilterTextError(f"Unknown {key} “{prefix}”. Known: {', '.join(names)}.")
+
+
+def _parse_time(text: str, data_ns: RangeNs, zone: Zone) -> EpochNs:
+    try:
+        return resolve(parse_instant(text), *data_ns, zone_of(zone))
+    except TimeParseError as error:
+        raise FilterTextError(str(error)) from None

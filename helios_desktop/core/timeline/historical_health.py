@@ -1,0 +1,300 @@
+"""The cluster at a past time, as the timeline's rows tell it.
+
+A rule needs seconds to find a fault, and to find that it is over. So the health that was recorded for a time can
+contradict the rows, which have the true beginning and end. Here the rows decide, and nothing is judged again.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from operator import attrgetter
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.history.roles import leadership_at
+from helios_desktop.core.cluster.incidents.faults import covered_ns
+from helios_desktop.core.cluster.incidents.title import parts_by_cause, phrase
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import age_text, count_text
+from helios_desktop.core.model.health import (
+    ClusterHealth,
+    Finding,
+    Health,
+    MemberHealth,
+    Reachability,
+    Reason,
+    Silence,
+    Writes,
+)
+from helios_desktop.core.model.incident import Certainty, Fault, Incident, nodes_of
+from helios_desktop.core.model.member_report import Role
+from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.text_utils import as_sentence, capitalized, plural
+from helios_desktop.core.timeline.row import Row, RowKind
+from helios_protocol.timestamps import NS, EpochNs
+
+UNSEEN_TYPES: Final = frozenset({"no_data", "monitor_suspended"})
+DISCONNECTED_TYPES: Final = frozenset({"connection_lost", "connection_failed"})
+_RISE: Final = "latency_rise"
+_SUMMED_UP_NS: Final = 15 * NS
+"""A server's percentiles cover its last requests, and so stay high for about this long."""
+_LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
+_WRITES: Final = {
+    Writes.WORKING: "Writes worked.",
+    Writes.SLOW: "Writes were slow.",
+    Writes.IDLE: "No write was seen.",
+    Writes.UNKNOWN: "It is unknown whether writes worked.",
+}
+
+
+class HistoricalHealth(NamedTuple):
+    """What is known afterwards about one time.
+
+    Attributes:
+        health: The cluster and its members, in the past tense.
+        duration: How long what the headline names lasted in all, such as `for 33 s`; or "".
+        incident: The incident of the headline, if any.
+    """
+
+    health: ClusterHealth
+    duration: str = ""
+    incident: Incident | None = None
+
+
+def historical_health(
+    state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], latest: ClusterState
+) -> HistoricalHealth:
+    """Return how the cluster was at a time.
+
+    Args:
+        state: The recorded state at that time. It supplies roles and writes, as far as no row says otherwise.
+        at_ns: The time.
+        periods: The result of `Timeline.periods`.
+        latest: The newest state. As far back as it remembers, it knows when each leader was last seen.
+    """
+    recorded = assess(state, at_ns)
+    rows = [row for row in periods if row.covers(at_ns)]
+    troubles = sorted(filter(is_trouble, rows), key=_importance, reverse=True)
+    faults = [row.fault for row in troubles if row.fault]
+    members = {node: _member(recorded.members.get(node) or MemberHealth(node), troubles) for node in state.nodes}
+    outage_rows = (row for row in periods if _may_be_outage_at(row, at_ns))
+    outage_row = max(outage_rows, key=lambda row: row.covers(at_ns), default=None)
+
+    is_connected = any(observer.connection.phase in RECEIVING for observer in state.observers.values())
+    unseen_types = UNSEEN_TYPES if is_connected else UNSEEN_TYPES | DISCONNECTED_TYPES
+    is_unseen = any(row.type in unseen_types for row in rows)
+    health = replace(
+        ClusterHealth() if is_unseen else recorded,
+        members=members,
+        findings=tuple(map(_finding, faults)),
+        reasons=tuple(member.reason for member in members.values() if member.reason),
+    )
+    health = _with_leader(health, outage_row, at_ns, latest)
+    health = _with_writes(health, outage_row, at_ns)
+
+    is_as_recorded = not outage_row and _lost_ids(members.values()) == _lost_ids(recorded.members.values())
+    sentences = [
+        f"{row.text.removesuffix('.')}." for row in rows if row.type in {*UNSEEN_TYPES, *DISCONNECTED_TYPES, _RISE}
+    ]
+    sentences.append(_consequence(health, health.tolerance if is_as_recorded else None))
+
+    if not troubles:
+        health = _without_trouble(health, state, is_unseen=is_unseen)
+        is_high = any(row.type == _RISE for row in rows)
+        recent_faults = _lingering(periods, at_ns)
+        if health.level is Health.HEALTHY and (is_high or recent_faults):
+            headline = "Latency was high" if is_high else "The cluster had just recovered"
+            health = replace(health, level=Health.UNKNOWN, headline=headline, is_partial=True)
+        recent_sentences = (f"{text} until a few seconds earlier." for text in fault_phrases(recent_faults))
+        return HistoricalHealth(replace(health, detail=" ".join([*recent_sentences, *sentences])))
+
+    headline, *other_faults = list(fault_phrases(faults)) or [health.writes_text.removesuffix(".")]
+    level = _LEVELS.get(max(row.severity for row in troubles), Health.DEGRADED)
+    detail = " ".join([f"{text}." for text in other_faults] + sentences)
+    health = replace(health, level=level, headline=headline, detail=detail, is_partial=False)
+
+    main_row = troubles[0]
+    so_far = " so far" if main_row.is_lasting else ""
+    duration = f"for {main_row.duration}{so_far}" if main_row.duration else ""
+    return HistoricalHealth(health, duration, main_row.incident)
+
+
+def is_trouble(row: Row) -> bool:
+    """Return whether a row is a fault or an outage. A planned restart is, but not an election that went well."""
+    return row.incident is not None and row.severity >= Severity.WARNING
+
+
+def _scope(fault: Fault) -> Scope:
+    return RULES[fault.cause].scope if fault.cause in RULES else Scope.CAUSE
+
+
+def _importance(row: Row) -> tuple[bool, Severity, bool, int]:
+    return row.fault is not None, row.severity, row.is_loss, row.at_ns
+
+
+def _may_be_outage_at(row: Row, at_ns: int) -> bool:
+    """Return whether the row is an outage that covers a time, if its uncertain beginning and end are included."""
+    if row.outage is None:
+        return False
+    return row.covers(at_ns) or row.outage.began_ns.earliest <= at_ns < (row.outage.ended_ns or row.until_ns)
+
+
+def _lost_ids(members: Iterable[MemberHealth]) -> set[str]:
+    return {member.id for member in members if member.is_lost}
+
+
+def fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
+    """Yield one phrase per cause, in the past tense and without a full stop."""
+    for part in parts_by_cause(faults):
+        nodes = nodes_of(part)
+        first = part[0]
+        if first.cause in RULES:
+            # How a fault ended, and its figures, are left to its row.
+            text = phrase([replace(fault, ending=None) for fault in part])
+        else:
+            text = f"{', '.join(nodes) or 'the cluster'}: {first.cause_text}"
+        yield capitalized(text.removesuffix(f" ({first.detail})"), *nodes)
+
+
+def _finding(fault: Fault) -> Finding:
+    (text,) = fault_phrases([fault])
+    label = RULES[fault.cause].label if fault.cause in RULES else fault.cause_text
+    return Finding(
+        nodes=nodes_of([fault]),
+        text=f"{text}.",
+        level=_LEVELS.get(fault.severity, Health.DEGRADED),
+        detail=fault.detail,
+        cause=fault.cause,
+        label=f"Probably {label[:1].lower()}{label[1:]}" if fault.is_probable else label,
+    )
+
+
+def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
+    own_rows = (row for row in troubles if row.fault and row.fault.node == recorded.id)
+    row = max(own_rows, key=attrgetter("is_loss"), default=None)
+    if row is None or row.fault is None:
+        return MemberHealth(recorded.id) if recorded.is_lost else replace(recorded, label="")
+
+    fault = row.fault
+    finding = _finding(fault)
+    if not row.is_loss:
+        is_back = recorded.is_lost and _scope(fault) is not Scope.CAUSE
+        return replace(MemberHealth(recorded.id) if is_back else recorded, label=finding.label)
+
+    if fault.cause == "partitioned":
+        reachability = Reachability.PARTITIONED
+    elif recorded.is_lost:
+        reachability = recorded.reachability
+    else:
+        reachability = Reachability.UNREACHABLE
+    return MemberHealth(
+        recorded.id,
+        reachability=reachability,
+        reason=Reason(finding.text, finding.level, recorded.id),
+        since_ns=fault.since_ns,
+        label=finding.label,
+        is_begin_seen=fault.is_begin_seen,
+        is_stopped=fault.is_proved_stop,
+        silence=Silence(fault.since_ns, is_refused=False) if fault.cause == "silent" else None,
+    )
+
+
+def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int, latest: ClusterState) -> ClusterHealth:
+    """Remove the recorded leader if it had already gone. The monitor still believed in it for a while."""
+    outage = None if row is None else row.outage
+    is_leaderless = outage is not None and outage.is_leaderless and not outage.had_leader
+    leadership = leadership_at(latest, at_ns)
+    has_led = not is_leaderless if leadership is None else leadership.leader == health.leader
+    if health.leader and has_led and health.leader not in _lost_ids(health.members.values()):
+        return health
+
+    is_inside = row is not None and row.kind is RowKind.OUTAGES and row.covers(at_ns)
+    is_proved = is_leaderless and is_inside and outage is not None and outage.certainty is not Certainty.LOCAL
+    former_leaders = {
+        node: MemberHealth(node, label=member.label)
+        for node, member in health.members.items()
+        if member.role is Role.LEADER
+    }
+    return replace(
+        health, leader=None, has_leader=False if is_proved else None, members={**health.members, **former_leaders}
+    )
+
+
+def _with_writes(health: ClusterHealth, row: Row | None, at_ns: int) -> ClusterHealth:
+    if row is None or row.outage is None:
+        writes = health.writes if health.writes in _WRITES else Writes.UNKNOWN
+        return replace(health, writes=writes, writes_text=_WRITES[writes])
+    if not (row.covers(at_ns) and is_trouble(row)):
+        return replace(health, writes=Writes.UNKNOWN, writes_text="Writes may have paused.")
+
+    writes = Writes.STOPPED if row.outage.is_proved else Writes.UNKNOWN
+    return replace(health, writes=writes, writes_text=as_sentence(row.outage.past_effect, *row.outage.observed))
+
+
+def _consequence(health: ClusterHealth, tolerance: int | None) -> str:
+    text = health.writes_text
+    if tolerance is not None and health.writes is not Writes.UNKNOWN:
+        more = "more " if _lost_ids(health.members.values()) else ""
+        spare = plural(tolerance, f"{more}failure") if tolerance else f"no {more}failures"
+        text = f"{text[:-1]}, and the cluster could tolerate {spare}."
+
+    if health.leader is not None:
+        return f"{health.leader} was leader. {text}"
+    return f"There was no leader. {text}" if health.has_leader is False else text
+
+
+def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: bool) -> ClusterHealth:
+    """Set level and headline for a time without faults. It only counts as healthy if its reports show that."""
+    is_whole = all(member.reachability is Reachability.REACHABLE for member in health.members.values())
+    is_working = health.writes in (Writes.WORKING, Writes.IDLE)
+    if is_whole and is_working and health.level is not Health.UNKNOWN:
+        return replace(health, level=Health.HEALTHY, headline="The cluster was healthy")
+    if is_working:
+        return replace(health, level=Health.UNKNOWN, headline="No fault was seen", is_partial=True)
+    headline = "Nothing was reported" if is_unseen else "The health was unknown"
+    return replace(health, level=Health.UNKNOWN, headline=headline, is_partial=False)
+
+
+def _lingering(periods: Sequence[Row], at_ns: int) -> list[Fault]:
+    """Return the faults that are over at this time, but can still show as a spike in the graphs."""
+    recent_faults = (row.fault for row in periods if 0 < at_ns - row.until_ns <= _SUMMED_UP_NS)
+    return [fault for fault in recent_faults if fault and fault.cause in RULES and RULES[fault.cause].is_slowness]
+
+
+def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
+    """Return as headlines what forbids calling a time calm although it has no incident.
+
+    Args:
+        rows: The result of `Timeline.periods`, or any rows that include it.
+        within: Only the time range of this filter counts.
+    """
+    within = within or EventFilter()
+    periods = [row for row in rows if row.kind is not RowKind.STEPS and row.overlaps(within)]
+    headlines = []
+
+    unseen_ns = _time_within([row for row in periods if row.type in UNSEEN_TYPES], within)
+    if unseen_ns >= NS:
+        headlines.append(f"No data for {age_text(unseen_ns)}")
+
+    disconnections = [row for row in periods if row.type in DISCONNECTED_TYPES]
+    if disconnections:
+        down_ns = _time_within(disconnections, within)
+        duration = f", for {age_text(down_ns)}" if down_ns >= NS else ""
+        headlines.append(f"A connection was down {_times(len(disconnections))}{duration}")
+
+    if rise_count := sum(row.type == _RISE for row in periods):
+        headlines.append(f"Latency rose sharply {_times(rise_count)}")
+    return headlines
+
+
+def _time_within(rows: Iterable[Row], within: EventFilter) -> int:
+    """Return how many nanoseconds of the filter's time range the rows cover."""
+    since_ns = within.since_ns or 0
+    return covered_ns((max(row.at_ns, since_ns), min(row.until_ns, within.until_ns or row.until_ns)) for row in rows)
+
+
+def _times(count: int) -> str:
+    return "once" if count == 1 else count_text(count, "time")

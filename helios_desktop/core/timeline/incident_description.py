@@ -1,0 +1,305 @@
+"""The description of one incident, shared by the window and the report.
+
+It needs only the incident, which its events carry, so it is the same hours later and after a restart. All names are
+the full ones. A view shortens them in sentences, but never in commands.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.incidents import advice
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
+from helios_desktop.core.cluster.incidents.title import TOGETHER_NS, Part, duration_of, parts_of
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import HEALTH, Rule, Step, sentence_words
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import Zone, day_text, length_text, time_text
+from helios_desktop.core.model.incident import ELECTED_CLUE, LOST_CLUE, EndReason, Incident, nodes_of
+from helios_desktop.core.model.text_utils import as_sentence, capitalized, plural, with_noun
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.timeline.evidence import EvidenceLine, evidence_of
+from helios_desktop.core.timeline.fault_rows import rows_of_incident
+from helios_desktop.core.timeline.grouping import group_repeats, most_important
+from helios_desktop.core.timeline.impact import Statement, impact_of
+from helios_desktop.core.timeline.row import Row, RowKind
+from helios_protocol.timestamps import NS, EpochNs
+
+MIN_RANGE_NS: Final = 60 * NS
+MAX_MARKS: Final = 30
+
+
+_COMMITS: Final = "commit_rate"
+_BETWEEN_MEMBERS: Final = ("lag", "latency", "round_trip")
+
+
+class TimelineMark(NamedTuple):
+    """A moment of an incident, numbered from 1 by its position in `IncidentDescription.marks`.
+
+    The list and the graphs show the same number.
+
+    Attributes:
+        what: What happened.
+        more: The less important rest of the text, or "".
+    """
+
+    at_ns: EpochNs
+    what: str
+    more: str = ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class IncidentDescription:
+    """What to show about an incident, in the past tense unless it lasts. A part without content is left out.
+
+    Attributes:
+        incident: The latest known version of the incident.
+        title: What happened, without a full stop: `node1 had a slow disk`.
+        duration: Follows the title: `for 1 min 40 s`, or `(6 s so far)` while the incident lasts; "" for none.
+        period: The times and the status: `25 Dec, 03:12:10 to 03:13:50 UTC. Resolved.`
+        span_ns: The incident's start, and its end or the last time at which it is known to have lasted.
+        range_ns: The start and the end of the graphs: three times as long as `span_ns`, and at least a minute. The end
+            can be in the future.
+        why: The explanation in one or two sentences; "" if this version does not know the cause.
+        impact: The effect on writes.
+        marks: The incident's timeline, oldest first.
+        evidence: The most relevant observations, oldest first.
+        steps: What to do.
+        graphs: The keys of the graphs, from cause to effect. A source may have no data for some.
+        is_about_network: Whether the links between the members help to understand the incident.
+        zone: The time zone of the times in the texts.
+    """
+
+    incident: Incident
+    title: str
+    duration: str
+    period: str
+    span_ns: RangeNs
+    range_ns: RangeNs
+    why: str
+    impact: Statement
+    marks: tuple[TimelineMark, ...]
+    evidence: tuple[EvidenceLine, ...]
+    steps: tuple[Step, ...]
+    graphs: tuple[str, ...]
+    is_about_network: bool
+    zone: Zone
+
+    @property
+    def text(self) -> str:
+        """The whole description as plain text, for a chat or a ticket."""
+        steps = [f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps]
+        marks = [f"{time_text(mark.at_ns, self.zone)} {_joined(mark.what, mark.more)}" for mark in self.marks]
+        evidence = [_joined(line.what, line.more) for line in self.evidence]
+        sections = {
+            "Impact on writes": [_joined(*self.impact)],
+            "What to do": steps,
+            "What happened": marks,
+            "Evidence": evidence,
+        }
+
+        parts = [f"{_joined(self.title, self.duration)}\n{self.period}"]
+        parts += ("\n- ".join([heading, *lines]) for heading, lines in sections.items() if lines)
+        return "\n\n".join(filter(None, [*parts, self.why])) + "\n"
+
+
+def _joined(what: str, more: str) -> str:
+    return f"{what} {more}".rstrip()
+
+
+def describe_incident(
+    incident: Incident, state: ClusterState, zone: Zone, last_ns: EpochNs | None = None, elections: Iterable[Row] = ()
+) -> IncidentDescription:
+    """Return the description of an incident. This reads no file, and is fast.
+
+    Args:
+        incident: The body of any of the incident's events, preferably the last. If `state` has a later version, that
+            version is used.
+        state: The current state, or any other that knows the addresses of the members.
+        zone: The time zone for the times in the texts.
+        last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
+        elections: The result of `Timeline.elections`. Those of the incident are among its marks.
+    """
+    incident = _latest_version(incident, state)
+    is_open = any(incident is open_incident for open_incident in state.open_incidents)
+    is_lasting = is_open and incident.over_ns is None
+    rule = RULES.get(incident.cause)
+    parts = parts_of([fault for fault in incident.faults if fault.cause in RULES])
+
+    since_ns = incident.since_ns
+    last_ns = last_ns or since_ns
+    until_ns = max(since_ns, state.now_ns) if is_lasting else incident.lasted_until_ns(last_ns)
+    length_ns = until_ns - since_ns
+    margin_ns = max(length_ns, (MIN_RANGE_NS - length_ns) // 2)
+
+    title = incident.title.present if is_lasting else incident.title.past
+    title = title.removesuffix(f" ({incident.main.detail})")
+    has_end = rule is None or rule.has_end or len(parts) > 1
+    has_duration = has_end and _has_own_duration(incident, parts)
+    over_ns = incident.over_ns if has_end or incident.worst_outage else None
+    period = _period(incident, over_ns, zone) + _status(incident, is_open=is_open)
+    if is_lasting and has_end:
+        period = f"Since {period}"
+
+    steps = advice.steps(incident, state, lambda at_ns: time_text(at_ns, zone), None if is_lasting else until_ns)
+    quorum_steps = advice.quorum_steps(state) if is_lasting and incident.outage else ()
+    row = incident_row(incident, until_ns if is_open else last_ns, is_open=is_open)
+
+    return IncidentDescription(
+        incident=incident,
+        title=capitalized(title, *incident.nodes),
+        duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
+        period=period,
+        span_ns=(since_ns, until_ns),
+        range_ns=(since_ns - margin_ns, until_ns + margin_ns),
+        why="" if rule is None else _why(incident, rule, state.noun, is_lasting=is_lasting),
+        impact=impact_of(incident, state, zone, length_ns, is_lasting=is_lasting),
+        marks=_marks(row, elections, zone),
+        evidence=evidence_of(incident, state, zone),
+        steps=(*steps[:1], *quorum_steps, *steps[1:]),
+        graphs=_graphs(incident, parts, state),
+        is_about_network=any(RULES[part[0].cause].is_about_network for part in parts),
+        zone=zone,
+    )
+
+
+def _latest_version(incident: Incident, state: ClusterState) -> Incident:
+    """Return the incident with what the state knows beyond its last event."""
+    for open_incident in state.open_incidents:
+        if open_incident.key == incident.key and incident.until_ns is None:
+            return open_incident
+    outage = incident.outage
+    if outage is None or outage.ended_ns is not None:
+        return incident
+
+    # No event says that an outage goes on, but the graphs show it.
+    versions = [outage, *(other for other in state.outages[-100:] if other.began_ns == outage.began_ns)]
+    longer_outage = replace(outage, lasted_until_ns=max(version.lasted_until_ns for version in versions))
+    return replace(incident, outages=tuple(longer_outage if other is outage else other for other in incident.outages))
+
+
+def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
+    """An outage has one duration, which is that of the impact. Several faults have theirs in the timeline."""
+    is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
+    return len(parts) <= 1 and not (is_outage or incident.is_countdown)
+
+
+# --- Header -----------------------------------------------------------------------------------------------------------
+
+
+def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
+    since_ns = incident.faults[0].since_ns
+    if until_ns - since_ns < NS or all(fault.until_ns for fault in incident.faults):
+        return duration_of(incident.faults)
+    length = length_text(since_ns, until_ns)
+    if not is_lasting:
+        return f"for at least {length}"
+
+    # "for" cannot follow a title in the present tense.
+    if not incident.is_begin_seen:
+        length = f"at least {length}"
+    if any(fault.until_ns for fault in incident.faults):
+        return f"(on and off, {length} so far)"
+    return f"({length} so far)"
+
+
+def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
+    since_ns = incident.since_ns
+    day = day_text(since_ns, zone)
+    if over_ns is not None:
+        outage_ends_ns = (outage.ended_ns for outage in incident.outages if outage.is_harmful)
+        over_ns = max([over_ns, *filter(None, outage_ends_ns)])
+
+    if over_ns is None or over_ns // NS == since_ns // NS:
+        return f"{day}, {time_text(since_ns, zone, with_zone=True)}."
+    end_day = "" if day_text(over_ns, zone) == day else f"{day_text(over_ns, zone)}, "
+    return f"{day}, {time_text(since_ns, zone)} to {end_day}{time_text(over_ns, zone, with_zone=True)}."
+
+
+def _status(incident: Incident, *, is_open: bool) -> str:
+    if incident.until_ns is not None:
+        if incident.ending is EndReason.EXPIRED:
+            return " It cannot be undone."
+        return " Resolved." if incident.severity >= Severity.WARNING else ""
+    if incident.back_ns is not None:
+        return " It seems to be over." if is_open else " It seemed to be over when the recording stopped."
+    return " Not resolved." if is_open else " Its end was not recorded."
+
+
+# --- Panel ------------------------------------------------------------------------------------------------------------
+
+
+def _explanation(incident: Incident, main_faults: Part, rule: Rule, noun: str) -> str:
+    """Return the rule's sentence about the cause, with its placeholders filled in."""
+    nodes = nodes_of(main_faults)
+    worst_fault = max(main_faults, key=lambda fault: fault.weight)
+
+    words = sentence_words(nodes, worst_fault.detail, is_probable=worst_fault.is_probable)
+    if not nodes:
+        who = "the cluster"
+    elif nodes != incident.nodes:
+        who = words["nodes"]  # other members had faults too, so only names are unambiguous
+    elif len(nodes) > 1:
+        who = f"the {noun}s"
+    elif worst_fault.was_leader:
+        who = "the leader"
+    else:
+        who = f"the {noun}"
+
+    template = with_noun(rule.variant(incident.clues, nodes).why or rule.why, noun)
+    return as_sentence(template.format_map(words | {"who": who}), *nodes)
+
+
+def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
+    main_faults = incident.alike(incident.main)
+    why = _explanation(incident, main_faults, rule, noun)
+
+    # The votes are those of the cluster, so they say something only about an incident whose members are lost.
+    votes = incident.votes
+    is_loss = any(clue.kind == LOST_CLUE for clue in incident.clues) and not incident.is_planned
+    if votes is None or not is_loss or rule.may_still_vote:
+        return why
+
+    outage = incident.outage
+    if votes.left < votes.quorum and (outage is None or outage.is_proved):
+        cause = "That" if len(main_faults) == len(incident.faults) else "At their worst, the faults"
+        return f"{why} {cause} left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
+    was_close = votes.left == votes.quorum < votes.voters
+    if was_close and not (outage or incident.saw_outage or is_lasting):
+        return f"{why} One more failure would have stopped writes."
+    return why
+
+
+def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
+    """Return the timeline's rows of an incident and of its elections, and the moments that its rules have marked."""
+    incident = record.incident
+    since_ns = min([incident.since_ns, *(outage.began_ns.earliest for outage in incident.outages)])
+    until_ns = (incident.over_ns or record.last_ns) + TOGETHER_NS
+
+    rows = [row for row in rows_of_incident(record) if row.kind is not RowKind.STEPS]
+    if incident.topic == HEALTH:
+        rows += (row for row in elections if since_ns <= row.at_ns <= until_ns)
+    groups = most_important(group_repeats(rows, zone), MAX_MARKS)
+    marks = [TimelineMark(row.at_ns, row.subject, row.rest) for row, _rows in groups]
+
+    times_by_text = {clue.mark: clue.at_ns for clue in incident.clues if clue.mark and clue.kind != ELECTED_CLUE}
+    marks += (TimelineMark(max(incident.since_ns, at_ns), f"{text}.") for text, at_ns in times_by_text.items())
+    return tuple(sorted(marks, key=lambda mark: mark.at_ns))
+
+
+def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
+    """Return the graphs that the clues name, or else those of the rules. The last effect is on the commits."""
+    keys: list[str] = []
+    for rule in (RULES[part[0].cause] for part in parts):
+        clue_keys = {clue.graph for clue in incident.clues if clue.cause == rule.name}
+        keys += [key for key in rule.graph_keys if key in clue_keys] or rule.graph_keys
+    if not keys and any(clue.kind == ELECTED_CLUE for clue in incident.clues):
+        keys = ["term"]
+
+    left_out = {_COMMITS}
+    if len(state.members) == 1:
+        left_out.update(_BETWEEN_MEMBERS)
+    return (*(key for key in dict.fromkeys(keys) if key not in left_out), _COMMITS)

@@ -1,0 +1,120 @@
+"""The five minutes before the demo opens, simulated at full speed: the leader crashes, and later a node is slow."""
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from helios_desktop.core.model.observation import Observation, tick
+from helios_desktop.demo.observer import SimulationObserver
+from helios_gateway.simulation.engine.faults import Slow, Start, Stop
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from helios_protocol.timestamps import NS, EpochNs
+
+PAST_S: Final = 300
+"""This fills the graphs' range of five minutes."""
+CRASH_S: Final = 160
+"""The first fault also stays in that range for this long after the start."""
+RESTART_S: Final = 185
+SLOW_S: Final = 215
+_FAST_S: Final = 250
+_DELAY_MS: Final = 200
+_PERIOD_S: Final = 5
+"""Statuses come this often, and here also latencies and ticks: 1 s would triple the time of the start."""
+_TICK_AT_S: Final = 2
+"""The tick comes this long after the messages of its period."""
+_UPTIME_PERIOD_S: Final = 10
+_SETTLED_S: Final = 10
+"""There is a tick per second for this long before and after a fault."""
+
+
+class DemoHistory:
+    """Simulates about five minutes of history, so that the demo opens with incidents to show.
+
+    In that time, the leader crashes and restarts, and its messages are delayed for a while.
+
+    Serve `cluster` with a gateway, and pass this object to a monitor as `ClusterConfig.past`. The monitor
+    iterates over `observations`, which runs the simulation up to the present.
+
+    Args:
+        simulation: A new simulation without random faults.
+        now_ns: Returns the wall-clock time.
+        speed: Simulated seconds per second, from the present on.
+        on_present: Called once during the iteration, when the simulation has reached the present.
+
+    Attributes:
+        since_ns: When the history begins.
+        cluster: The simulated cluster. It does not advance by itself until `observations` is exhausted.
+        observations: A single-use iterator over the history that `catch_up` has not yielded, oldest first.
+    """
+
+    def __init__(
+        self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float, on_present: Callable[[], None]
+    ) -> None:
+        # The term is sampled at the first tick of each period by the wall clock. That must hold for the past, too.
+        period_start_s = now_ns() // NS // _PERIOD_S * _PERIOD_S
+        self.since_ns = (period_start_s - PAST_S - _TICK_AT_S) * NS + NS // 2
+        self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
+
+        self._simulation = simulation
+        self._now_ns = now_ns
+        self._on_present = on_present
+        self._observed: list[Observation] = []
+        self._observer = SimulationObserver(self.cluster, self.cluster.time_ns, self._observed.append)
+        self._second = 0
+        self._victim = ""
+        self._is_live = False
+        self.observations = self._run()
+
+    def catch_up(self) -> Iterator[Observation]:
+        """Simulate up to the current second and yield the new observations. The cluster stays paused."""
+        # The present moves on meanwhile, and even a slow machine must not leave a gap before it.
+        while not self._is_live and self._behind_ns() >= NS:
+            self._simulate_second()
+            yield from self._observed
+            self._observed.clear()
+
+    def _behind_ns(self) -> int:
+        return max(0, self._now_ns() - self.cluster.time_ns())
+
+    def _simulate_second(self) -> None:
+        second = self._second
+        if second % _PERIOD_S == 0:
+            self._send_periodic(second)
+        is_near_fault = any(abs(second - fault_s) < _SETTLED_S for fault_s in (CRASH_S, RESTART_S))
+        if is_near_fault or second % _PERIOD_S == _TICK_AT_S:
+            self._observed.append(tick(self.cluster.time_ns()))
+
+        if second == CRASH_S:
+            self._victim = max(self.cluster.members(), key=lambda node: self._simulation.view(node).role == "Leader")
+            self.cluster.inject(Stop(self._victim))
+        elif second == RESTART_S:
+            self.cluster.inject(Start(self._victim))
+        elif second == SLOW_S:
+            self.cluster.inject(Slow(_DELAY_MS, self._victim))
+        elif second == _FAST_S:
+            self.cluster.inject(Slow(0, self._victim))
+
+        self.cluster.catch_up(1.0)
+        self._second += 1
+
+    def _run(self) -> Iterator[Observation]:
+        yield from self.catch_up()
+
+        self._is_live = True
+        self.cluster.catch_up(self._behind_ns() / NS, is_present=True)
+        self._send_periodic(0)
+        self._observed.append(tick(self.cluster.time_ns()))
+        self._observer.disconnect()
+        self._on_present()
+        yield from self._observed
+
+    def _send_periodic(self, second: int) -> None:
+        cluster = self.cluster
+        observer = self._observer
+        for node in cluster.members():
+            observer.send_status(node)
+            if cluster.is_running(node):
+                if latency := cluster.latency(node):
+                    observer.send(node, "latency", latency)
+                if second % _UPTIME_PERIOD_S == 0:
+                    observer.send(node, "uptime", cluster.uptime(node))

@@ -1,0 +1,130 @@
+"""The open clusters: the menu below the name of the shown cluster, and its actions."""
+
+from collections import Counter
+from functools import partial
+from typing import Final
+
+from PySide6.QtWidgets import QMenu, QWidget
+
+from helios_desktop.core.cluster.state import assess
+from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.qt.app_interface import AppInterface
+from helios_desktop.qt.commands.actions import Action, MenuSection
+from helios_desktop.qt.commands.commands import Commands
+from helios_desktop.qt.connect.connect_controller import ConnectController
+from helios_desktop.qt.navigator import Navigator
+from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, line_icon
+from helios_desktop.qt.style.theme import Theme
+from helios_desktop.qt.wording.connection_text import gateways_text, shown_level
+
+WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
+_MAX_SAVED: Final = 12
+"""The menu lists only this many saved clusters. The start page lists all."""
+
+
+def state_of(opened: OpenCluster) -> tuple[Health, str]:
+    """Return the `shown_level` of an open cluster, and a one-line status for the user, such as "Connecting…"."""
+    source = opened.monitor
+    if source is None:
+        if opened.message:
+            return Health.DEGRADED, opened.message
+        return Health.UNKNOWN, "Starting…" if opened.is_seeding else "Connecting…"
+
+    health = assess(source.state, source.now_ns())
+    level = shown_level(source.state, health)
+    is_blind = health.level is Health.UNKNOWN and level in (Health.DEGRADED, Health.CRITICAL)
+    return level, "No data" if is_blind else opened.names.shorten(health.headline)
+
+
+class ClusterMenu:
+    """The menu and actions that switch clusters.
+
+    Args:
+        host: Has the open clusters.
+        navigator: Shows the open cluster that the user picks.
+        connect_controller: Opens the saved cluster that the user picks.
+
+    Attributes:
+        saved: The saved clusters to offer; see `set_saved`.
+    """
+
+    def __init__(self, host: AppInterface, navigator: Navigator, connect_controller: ConnectController) -> None:
+        self._host = host
+        self._navigator = navigator
+        self._connect_controller = connect_controller
+        self.saved: tuple[SavedCluster, ...] = ()
+        self._unseen = Counter[OpenCluster]()
+
+    def set_saved(self, saved_clusters: tuple[SavedCluster, ...]) -> None:
+        """Offer these saved clusters in the next menu."""
+        self.saved = saved_clusters
+
+    def set_unseen(self, counts: Counter[OpenCluster]) -> None:
+        """Give the next menu the number of new incidents per cluster."""
+        self._unseen = counts
+
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the actions *All clusters* and *Manage saved clusters*."""
+        return (
+            Action(
+                id="clusters.all",
+                title="&All clusters",
+                run=self._navigator.toggle_all_clusters,
+                place=MenuSection.CLUSTERS,
+                keys="Ctrl+Shift+A",
+                tip="Show the state of all open clusters, the worst first",
+                synonyms="overview fleet dashboard",
+            ),
+            Action(
+                id="clusters.manage",
+                title="&Manage saved clusters",
+                run=self._navigator.show_start_page,
+                place=MenuSection.SAVED,
+                keys="Ctrl+Shift+S",
+                needs=lambda context: "They are on this page." if context.is_start_page else "",
+                synonyms="edit remove delete duplicate start page",
+            ),
+        )
+
+    def menu(self, parent: QWidget, commands: Commands, theme: Theme) -> QMenu:
+        """Return a menu of the open and the saved clusters. It is deleted when it closes.
+
+        Args:
+            parent: The owner of the menu.
+            commands: Supplies the further entries, such as *All clusters*.
+            theme: Supplies the colours of the health symbols.
+        """
+        menu = QMenu(parent)
+        menu.setToolTipsVisible(True)
+        menu.aboutToHide.connect(menu.deleteLater)
+
+        colours = {Health.DEGRADED: theme.warning, Health.CRITICAL: theme.critical}
+        for opened in self._host.opened:
+            level, headline = state_of(opened)
+            if self._unseen[opened]:
+                headline += f", {plural(self._unseen[opened], 'new incident')}"
+            if self._host.mutes.until_ns(opened.key) is not None:
+                headline += ", muted"
+            text = f"{opened.shown_config.name}\t{headline}".replace("&", "&&")
+            icon = line_icon(LEVEL_SYMBOLS[level], colours.get(level, theme.text_secondary))
+            action = menu.addAction(icon, text, partial(self._navigator.show, opened))
+            if opened is self._navigator.cluster:
+                font = action.font()
+                font.setBold(True)
+                action.setFont(font)
+        menu.addAction(commands["clusters.all"])
+        menu.addSeparator()
+
+        open_ids = {opened.config.saved_id for opened in self._host.opened}
+        closed_clusters = [saved_cluster for saved_cluster in self.saved if saved_cluster.id not in open_ids]
+        for saved_cluster in closed_clusters[:_MAX_SAVED]:
+            text = f"{saved_cluster.name}\t{gateways_text(saved_cluster)}".replace("&", "&&")
+            menu.addAction(text, partial(self._connect_controller.open_saved, saved_cluster))
+        menu.addAction(commands["clusters.manage"])
+        menu.addSeparator()
+
+        menu.addActions([commands[name] for name in ("cluster.connect", "cluster.demo", "recording.open")])
+        return menu

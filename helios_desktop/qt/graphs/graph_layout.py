@@ -1,0 +1,130 @@
+"""The place, the colours and the ticks of a graph. It needs no pyqtgraph."""
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from PySide6.QtCore import QRectF, Qt
+from PySide6.QtGui import QColor
+
+from helios_desktop.core.graphs.bands import Band
+from helios_desktop.core.graphs.definitions import GraphLine
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.model.formatting import TimeStyle, latency_text
+from helios_desktop.core.model.member_colours import MemberColour
+from helios_desktop.core.model.short_names import ShortNames
+from helios_desktop.core.timeline.fault_bars import FaultBar
+from helios_desktop.qt.style.dimensions import Dimensions, scaled
+from helios_desktop.qt.style.theme import Theme
+from helios_desktop.qt.widgets.painting import measure_text
+from helios_protocol.timestamps import EpochNs
+
+AXIS_PX: Final = 20
+GAP_PX: Final = 12
+"""This is the distance between two plots."""
+NAME_GAP_PX: Final = 10
+MIN_GRAPH_PX: Final = 60
+FIRST_GRAPH_PX: Final = 180
+OTHER_GRAPH_PX: Final = 36
+"""A further graph is only shown if the first, usually the latency, keeps its height, and this much is left."""
+TITLE_PX: Final = 22
+"""This is the height of the line above each plot."""
+MIN_BAND_PX: Final = 3.0
+"""Even the shortest outage or gap is drawn this wide."""
+_PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}
+
+
+class Marker(NamedTuple):
+    """A vertical line across the plots: a step of the incident in the side panel, or a note.
+
+    Attributes:
+        text: The tool tip of the line.
+        is_note: The line marks a note, and is dashed.
+    """
+
+    at_ns: EpochNs
+    text: str
+    is_note: bool = False
+
+
+class GraphStyle(NamedTuple):
+    """What all graphs of a window are drawn with.
+
+    Attributes:
+        theme: The colours of the window.
+        dimensions: The sizes for the width of the window.
+        times: The time format.
+        names: The short names of the members.
+        colours: Colour and stroke by node ID.
+        bands: The outages and times without data, which are shaded.
+        markers: The vertical lines across all plots.
+        faults: The visible faults and outages.
+        rises: The large rises in latency, which are shaded like lesser faults.
+    """
+
+    theme: Theme
+    dimensions: Dimensions
+    times: TimeStyle
+    names: ShortNames
+    colours: Mapping[str, MemberColour]
+    bands: Sequence[Band]
+    markers: Sequence[Marker]
+    faults: Sequence[FaultBar] = ()
+    rises: Sequence[FaultBar] = ()
+
+    def colour_of(self, node: str) -> QColor:
+        """Return the colour of the member with the ID `node`, as on its card; the accent colour for an unknown ID."""
+        member = self.colours.get(node)
+        if member is None:
+            return self.theme.accent
+        return self.theme.member_colour(member)
+
+
+class GraphLayout:
+    """A graph with its place on the canvas.
+
+    Args:
+        graph: The lines and their values.
+        area: The rectangle of the plot, without title, axes and legend.
+        style: The colours and sizes to draw with.
+    """
+
+    def __init__(self, graph: GraphRow, area: QRectF, style: GraphStyle) -> None:
+        self.graph = graph
+        self.area = area
+        self.style = style
+
+    def pen_of(self, line: GraphLine) -> tuple[QColor, Qt.PenStyle]:
+        """Return a line's colour and stroke, for both the plot and the legend."""
+        node = line.member if line.is_member else line.sender
+        member = self.style.colours.get(node)
+        colour = QColor(self.style.theme.text) if member is None else self.style.colour_of(node)
+        colour.setAlphaF(0.6 if line.is_faint else 1)
+
+        if member and line.is_member:
+            stroke = member.stroke
+        elif line.key.is_bound and any(trace.line.key != line.key for trace in self.graph.all_lines):
+            stroke = "dotted"
+        elif line.is_faint:
+            stroke = "dashed"
+        else:
+            stroke = "solid"
+        return colour, _PEN_STYLES[stroke]
+
+    def ticks(self) -> list[tuple[float, str]]:
+        """Return (position, label) per tick of the value axis, from 0 at the bottom to 1 at the top.
+
+        The labels are "" if the graph has no lines.
+        """
+        graph = self.graph
+        max_ticks = int(self.area.height() // scaled(2 * self.style.dimensions.axis)) + 1
+        ticks = graph.axis.ticks(graph.definition.quantity.tick, max_ticks)
+        return [(share, text if graph.lines else "") for share, text in ticks]
+
+
+def ticks_px(graph: GraphRow, dimensions: Dimensions) -> int:
+    """Return the width of the value axis in pixels. It always fits `1 000 ms`, so that the plots rarely move."""
+    texts = ["0\N{NO-BREAK SPACE}" + latency_text(100)]
+    if graph.lines:
+        texts += (text for _share, text in graph.axis.ticks(graph.definition.quantity.tick))
+    return math.ceil(max(measure_text(text, dimensions.axis) for text in texts)) + NAME_GAP_PX

@@ -1,0 +1,56 @@
+"""A graph as a picture. It needs pyqtgraph, so it is imported when one is asked for."""
+
+from PySide6.QtCore import QPoint, QRect, QSize, Qt
+from PySide6.QtGui import QImage, QPainter, QRegion
+from PySide6.QtWidgets import QWidget
+
+from helios_desktop.qt.graphs.graph_layout import AXIS_PX, GAP_PX, GraphLayout
+from helios_desktop.qt.graphs.stack import GraphStack
+from helios_desktop.qt.graphs.title import GraphTitle
+from helios_desktop.qt.widgets.painting import draw_text
+
+
+def graph_picture(original: GraphLayout, title: GraphTitle, table: QWidget, caption: str) -> QImage:
+    """Return a graph with its legend, a time axis and a caption, in the resolution of the screen.
+
+    Args:
+        original: The graph as it is on the canvas.
+        title: The graph's title. Its menu button is left out.
+        table: The graph's `LegendTable`. It is left out if it is hidden.
+        caption: The line below the time axis.
+    """
+    style = original.style
+    data = original.graph.data
+
+    stack = GraphStack(None)
+    stack.setAttribute(Qt.WidgetAttribute.WA_DontShowOnScreen)
+    size = QSize(round(original.area.right()), round(original.area.height()) + title.height() + GAP_PX + AXIS_PX)
+    (area,) = stack.arrange(size, gutter=round(original.area.left()), lanes_px=0, count=1, others_px=0)
+    stack.draw([GraphLayout(original.graph, area, style)], data.scale, style, data.now_ns)
+
+    ratio = table.devicePixelRatioF()
+    picture_size = size + QSize(style.dimensions.names, AXIS_PX)
+    picture = QImage(picture_size * ratio, QImage.Format.Format_RGB32)
+    picture.setDevicePixelRatio(ratio)
+    picture.fill(style.theme.background)
+
+    with QPainter(picture) as painter:
+        stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
+        title.render(
+            painter, QPoint(), QRegion(0, 0, title.menu_button.x(), title.height()), QWidget.RenderFlag.DrawChildren
+        )
+        draw_text(
+            painter,
+            x=0,
+            middle=size.height() + AXIS_PX / 2,
+            text=caption,
+            colour=style.theme.text_secondary,
+            px=style.dimensions.body,
+        )
+        if not table.isHidden():
+            corner = table.pos() + QPoint(0, round(area.top() - original.area.top()))
+            table.render(painter, corner, QRegion(), QWidget.RenderFlag.DrawChildren)
+
+    stack.hide()
+    stack.deleteLater()
+    return picture

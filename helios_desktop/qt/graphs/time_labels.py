@@ -1,0 +1,78 @@
+"""The labels on the time axis for the present, the selected time and the pointer."""
+
+from typing import NamedTuple
+
+from PySide6.QtCore import QRectF
+from PySide6.QtGui import QColor, QPainter
+
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.formatting import count_days, point_text
+from helios_desktop.qt.graphs.graph_layout import GAP_PX
+from helios_desktop.qt.view_context import ViewContext
+from helios_desktop.qt.widgets.painting import draw_text, measure_text
+from helios_protocol.timestamps import EpochNs
+
+
+class TimeLabel(NamedTuple):
+    """A label that marks a time on the time axis.
+
+    Attributes:
+        place: The rectangle of the label, in canvas coordinates.
+        text: The formatted time.
+        fill: The background.
+        colour: The colour of the text.
+    """
+
+    place: QRectF
+    text: str
+    fill: QColor
+    colour: QColor
+
+    def paint(self, painter: QPainter, px: int) -> None:
+        """Draw the label on the canvas. `px` is the font size, as for `ui_font`."""
+        centre = self.place.center()
+        painter.fillRect(self.place, self.fill)
+        left = centre.x() - measure_text(self.text, px) / 2
+        draw_text(painter, left, centre.y(), self.text, self.colour, px)
+
+
+def time_flags(
+    view: ViewContext, scale: TimeScale, axis: QRectF, px: int, pointed_ns: EpochNs | None, *, is_following: bool
+) -> list[TimeLabel]:
+    """Return the labels on the time axis for the present, the selected time and the time under the pointer.
+
+    If two labels overlap, only the later one in that order is returned.
+
+    Args:
+        view: Has the present and the selected time.
+        scale: The visible time range.
+        axis: The place of the time axis, which ends where the plots do.
+        px: The font size.
+        pointed_ns: The time under the pointer, if any.
+        is_following: The range ends at the present. Otherwise the present gets no label.
+    """
+    theme = view.theme
+    flags = list[TimeLabel]()
+
+    def add(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> None:
+        width = measure_text(text, px) + padding
+        # The label is centred on its time, but does not reach beyond the ends of the axis.
+        offset = max(0.0, scale.clip(at_ns) - width / 2)
+        left = axis.right() - max(width, scale.width_px - offset)
+        place = QRectF(left, axis.top() + 1, width, axis.height() - 2)
+
+        flags[:] = [flag for flag in flags if not flag.place.intersects(place)]
+        flags.append(TimeLabel(place, text, fill, colour))
+
+    def text_of(at_ns: int) -> str:
+        days = count_days(view.times, at_ns, scale.since_ns, scale.until_ns, view.present_ns)
+        return point_text(at_ns, view.times, with_day=days > 1)
+
+    if is_following:
+        add(scale.until_ns, "now", theme.background, theme.text, padding=0)
+    selected_ns = view.navigator.selected_ns
+    if selected_ns and scale.since_ns <= selected_ns <= scale.until_ns:
+        add(selected_ns, text_of(selected_ns), theme.accent_fill, theme.on_accent)
+    if pointed_ns and pointed_ns != selected_ns:
+        add(pointed_ns, text_of(pointed_ns), theme.surface, theme.text)
+    return flags

@@ -1,0 +1,86 @@
+"""Which graphs are on the screen: those that the user chose, as far as they fit."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from PySide6.QtCore import QObject, Signal
+from PySide6.QtWidgets import QWidget
+
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.qt.graphs.selection import GraphSelection
+from helios_desktop.qt.style.dimensions import WIDE_PX
+from helios_desktop.qt.view_context import ViewContext
+
+DEFAULT_GRAPH_COUNT: Final = 2
+"""Number of graphs shown until the user selects others. A wide window shows one more."""
+
+
+class VisibleGraphs(QObject):
+    """Decides which graphs the canvas shows.
+
+    Args:
+        view: Says whether the source has graphs, and which is enlarged.
+        selection: Supplies the graphs, and stores the user's choice.
+        canvas: The parent. The width of its window determines the default number of graphs.
+
+    Attributes:
+        limit: The number of graphs that fit on the canvas.
+    """
+
+    changed = Signal()
+
+    def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
+        super().__init__(canvas)
+        self._view = view
+        self._selection = selection
+        self._canvas = canvas
+        self.limit = DEFAULT_GRAPH_COUNT
+
+    @property
+    def keys(self) -> list[str]:
+        """The keys of the graphs that the user selected, from top to bottom."""
+        is_wide = self._canvas.window().width() >= WIDE_PX
+        return self._selection.shown(default_count=DEFAULT_GRAPH_COUNT + 1 if is_wide else DEFAULT_GRAPH_COUNT)
+
+    @property
+    def wanted(self) -> list[GraphRow]:
+        """The graphs that would be shown if there were room for all."""
+        return [self._selection.graphs[key] for key in self.keys]
+
+    @property
+    def in_view(self) -> list[GraphRow]:
+        """The graphs to draw, from top to bottom: at most `limit` of `wanted`.
+
+        If too many are wanted, the first `limit - 1` graphs and the last graph are kept, because the last graph was
+        just added. A limit of 1 keeps only the first graph. If the enlarged graph is among the kept graphs, it is
+        returned alone.
+        """
+        all_graphs = self.wanted
+        graphs = all_graphs[: self.limit]
+        if 1 < self.limit < len(all_graphs):
+            graphs[-1] = all_graphs[-1]
+
+        enlarged_graphs = [graph for graph in graphs if graph.definition.key == self._view.nav_state.enlarged]
+        return enlarged_graphs or graphs
+
+    def has(self, key: str) -> bool:
+        """Return whether the graph `key`, from `GraphSelection.titles`, is selected, even if it does not fit."""
+        return key in self.keys
+
+    def toggle(self, key: str) -> None:
+        """Add the graph `key`, such as "lag", at the bottom. If it is selected, remove it unless it is the only one."""
+        keys = self.keys
+        if key in keys:
+            keys.remove(key)
+        else:
+            keys.append(key)
+        if keys:
+            self.choose(keys)
+
+    def choose(self, keys: Sequence[str]) -> None:
+        """Select and store these graphs, from top to bottom, and emit `changed`. Nothing stays enlarged."""
+        self._selection.show(keys)
+        self._view.navigator.enlarge(None)
+        for removed_key in self._view.nav_state.isolated.keys() - set(keys):
+            self._view.navigator.isolate(removed_key, None)
+        self.changed.emit()

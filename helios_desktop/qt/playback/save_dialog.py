@@ -1,0 +1,217 @@
+"""Saves a part of the recording as a file, or as an incident report."""
+
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import tzinfo
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
+
+from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    clock_style,
+    count_text,
+    date_time_text,
+    size_text,
+    zone_label,
+)
+from helios_desktop.core.model.text_utils import plural
+from helios_desktop.core.model.times import RangeNs
+from helios_desktop.core.recordings.saving import save
+from helios_desktop.core.system.threads import Progress
+from helios_desktop.core.timeline.incident_description import IncidentDescription
+from helios_desktop.qt.widgets.base_save_dialog import BaseSaveDialog, Write, radio_rows
+from helios_desktop.qt.widgets.dialogs import add_row, make_form
+from helios_desktop.qt.widgets.labels import make_label, make_note
+from helios_protocol.timestamps import MINUTE_NS, EpochNs
+from helios_system.tasks import Tasks
+
+
+@dataclass(frozen=True)
+class TimeSpanOption:
+    """A time range that `SaveDialog` offers.
+
+    Attributes:
+        text: The label of the radio button.
+        span: Start (inclusive) and end (exclusive); None for everything.
+        detail: Shown fainter after the label.
+        is_default: The option is selected initially.
+    """
+
+    text: str
+    span: RangeNs | None
+    detail: str = ""
+    is_default: bool = False
+
+
+@dataclass(frozen=True)
+class FileKind:
+    """What a `SaveDialog` writes.
+
+    Attributes:
+        title: The title of the dialog.
+        explanation: Sentences about the contents of the file.
+        suffix: The file extension, with its dot.
+    """
+
+    title: str
+    explanation: str
+    suffix: str
+
+
+RECORDING: Final = FileKind(
+    "Save a recording",
+    "One file with all recorded data and notes. It never contains passwords or tokens.",
+    RECORDING_SUFFIX,
+)
+REPORT: Final = FileKind(
+    "Incident report",
+    "One HTML page with the graphs, the evidence and what to do. It opens and prints in any browser.",
+    ".html",
+)
+
+WriteSpan = Callable[[RangeNs | None, Path, Progress], str]
+"""Writes the file for a time range, like a `Write`."""
+
+
+class SaveDialog(BaseSaveDialog):
+    """Asks for a time range of a recording and a file name, and writes the file.
+
+    Args:
+        kind: The texts of the dialog.
+        choices: The time ranges, of which one must be the default.
+        path: The suggested file.
+        write: Writes the chosen range, and returns the sentence to show.
+        tasks: Runs the writing.
+        parent: A widget of the window that the dialog belongs to.
+    """
+
+    def __init__(
+        self,
+        kind: FileKind,
+        choices: tuple[TimeSpanOption, ...],
+        path: Path,
+        write: WriteSpan,
+        tasks: Tasks,
+        parent: QWidget,
+    ) -> None:
+        super().__init__(kind.title, path, self._write_chosen, tasks, parent)
+        self._write_span = write
+        self._spans = choices
+        self.spans = QButtonGroup(self)
+        self._build(kind)
+
+    def _write_chosen(self) -> Write:
+        span = self._spans[self.spans.checkedId()].span
+        return partial(self._write_span, span)
+
+    def _build(self, kind: FileKind) -> None:
+        rows = []
+        for row, choice in enumerate(self._spans):
+            span = QRadioButton(choice.text)
+            span.setChecked(choice.is_default)
+            span.setAccessibleDescription(choice.detail)
+            self.spans.addButton(span, row)
+            if choice.is_default:
+                span.setFocus()
+            rows.append((span, make_label(choice.detail, kind="faint")))
+        self.body.addWidget(make_note(kind.explanation))
+        form = make_form()
+        add_row(form, "Time range", self.spans.button(0), radio_rows(rows))
+        self.lay_out(form, choices=tuple(self.spans.buttons()))
+
+
+def time_span_options(
+    end_ns: EpochNs,
+    selected: RangeNs | None,
+    view: RangeNs | None,
+    style: TimeStyle,
+    *,
+    is_opened: bool = False,
+    description: IncidentDescription | None = None,
+    is_shown: bool = True,
+) -> tuple[TimeSpanOption, ...]:
+    """Return the time ranges to offer for saving. Exactly one is the default.
+
+    Args:
+        end_ns: Where *Last 5 minutes* and *Last 30 minutes* end.
+        selected: Start and end of the range that the user selected, if any. It is the default.
+        view: The visible range of the graphs; None to leave it out.
+        style: The time format.
+        is_opened: The source is an opened recording, which is already limited to what matters. Without a selection or
+            an incident, the default is then everything instead of 30 minutes.
+        description: The incident to offer first, if any.
+        is_shown: The window shows that incident. Otherwise it is the last one.
+    """
+    style = clock_style(style)
+    # The default is what the user has chosen, or else the last half hour, which an incident seldom exceeds.
+    is_chosen = selected is not None or description is not None
+    default_minutes = 0 if is_chosen or is_opened else 30
+
+    found = []
+    if description is not None:
+        since_ns, until_ns = description.range_ns
+        detail = _span_text((since_ns, min(until_ns, end_ns)), style)  # the margin after it can reach into the future
+        text = "Around this incident" if is_shown else "Around the last incident"
+        found.append(TimeSpanOption(text, description.range_ns, detail, is_default=selected is None))
+    if selected is not None:
+        found.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
+    for minutes in (5, 30):
+        text = f"Last {plural(minutes, 'minute')}"
+        since_ns = end_ns - minutes * MINUTE_NS
+        detail = f"until {date_time_text(end_ns, style, with_zone=True)}"
+        found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_default=minutes == default_minutes))
+    if view is not None:
+        found.append(TimeSpanOption("Visible range of the graphs", view, _span_text(view, style)))
+    found.append(TimeSpanOption("Everything recorded", None, is_default=is_opened and not is_chosen))
+    return tuple(found)
+
+
+def save_recording(source: Path, span: RangeNs | None, path: Path, progress: Progress) -> str:
+    """Save a part of the journal or recording `source`. The other arguments and the result are a `WriteSpan`'s."""
+    if path.resolve() == source.resolve():
+        raise RecordingError("This is the open recording. Choose another name.")
+
+    since_ns, until_ns = span or (None, None)
+    manifest = save(source, path, time.time_ns(), since_ns=since_ns, until_ns=until_ns, progress=progress)
+    return f"Saved {count_text(manifest.events, 'event')} to {path} ({size_text(path.stat().st_size)})."
+
+
+def save_report(
+    zone: tzinfo | None,
+    description: IncidentDescription | None,
+    source: Path,
+    span: RangeNs | None,
+    path: Path,
+    progress: Progress,
+) -> str:
+    """Write an incident report, and return the sentence to show.
+
+    Args:
+        zone: The time zone of the report; None for the local one.
+        description: The offered incident, if any. The report is about it if `span` is the range around it.
+        source: The journal or recording to read.
+        span: The time range that the report covers; None for everything.
+        path: The HTML file to write.
+        progress: Called with the progress, from 0 to 1.
+    """
+    # The report module is slow to import, and rarely needed.
+    from helios_desktop.core.export.report import write_report  # noqa: PLC0415 - see above
+
+    about = description.incident.key if description is not None and span == description.range_ns else None
+    since_ns, until_ns = span or (None, None)
+    write_report(
+        path, source, EventFilter(since_ns=since_ns, until_ns=until_ns), zone=zone, progress=progress, about=about
+    )
+    return f"Report saved to {path}."
+
+
+def _span_text(span: RangeNs, style: TimeStyle) -> str:
+    since, until = (date_time_text(at_ns, style) for at_ns in span)
+    return f"{since} to {until} {zone_label(style, span[1])}"

@@ -1,0 +1,154 @@
+"""Limits repainting: at most ten times per second, and never what is not visible."""
+
+import logging
+import sys
+from collections.abc import Callable
+from math import inf
+from typing import Final
+
+from PySide6.QtCore import QElapsedTimer, QEvent, QObject, Qt, QTimer
+from PySide6.QtWidgets import QWidget
+
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_protocol.message_types import PERIODIC_TYPES
+
+FRAME_MS: Final = 100
+QUIET_MS: Final = 200
+COALESCE_MS: Final = 80
+"""After `QUIET_MS` without messages, wait this long for others, and draw them together."""
+AGE_MS: Final = 1040
+"""Ages are repainted although no message arrives: a silent cluster must show it.
+
+This is slightly more than the second between the messages of a quiet cluster, which would otherwise be drawn twice.
+"""
+STABLE_MS: Final = 2_500
+"""While the cluster is calm, periodic messages are drawn together at this interval."""
+MAX_DEFERRED: Final = 40
+"""More periodic messages than this are unusual, and are drawn immediately."""
+STALL_MS: Final = 300
+"""A refresh that is later than this is logged: the window did not respond meanwhile."""
+_BACKOFF_FACTOR: Final = 4
+"""Pause after a refresh that exceeds `STALL_MS`, as a multiple of its duration. Painting uses part of the pause."""
+_MAX_BACKOFF_MS: Final = 10_000
+"""Limits the pause if the process was suspended during a refresh."""
+_log = logging.getLogger(__name__)
+
+
+class RefreshThrottle(QObject):
+    """Calls each panel's `refresh` when there is new data, and every `AGE_MS` or `STABLE_MS` to update the ages.
+
+    `refresh` must be cheap if nothing has changed. It is not called while the panel is hidden or the window is
+    minimised; all panels are refreshed when the window is shown again.
+
+    Args:
+        window: The window of the panels, which owns the pacer.
+        can_wait: Returns whether periodic messages can be drawn later without a visible difference.
+    """
+
+    def __init__(self, window: QWidget, can_wait: Callable[[], bool] = lambda: False) -> None:
+        super().__init__(window)
+        self._window = window
+        self._can_wait = can_wait
+        self._is_stable = True
+        self._panels: list[tuple[QWidget, Callable[[], None]]] = []
+        self._is_requested = False
+        self._deferred_count = 0
+
+        self._since_refresh = QElapsedTimer()
+        self._since_refresh.start()
+        self._due_ms = inf  # when the next refresh is due, counted from the last one
+        self._backoff_ms = 0
+        self._frame_timer = QTimer(self, singleShot=True, timerType=Qt.TimerType.PreciseTimer)
+        self._frame_timer.timeout.connect(self.refresh)
+        self._age_timer = QTimer(self, timerType=Qt.TimerType.PreciseTimer)
+        self._age_timer.timeout.connect(self.refresh)
+        window.installEventFilter(self)
+
+    def add(self, panel: QWidget, refresh: Callable[[], None]) -> None:
+        """Register `refresh` to be called on new data and periodically, while `panel` is visible.
+
+        `refresh` must be cheap if nothing has changed. It stays registered until `stop`.
+        """
+        self._panels.append((panel, refresh))
+
+    def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
+        """Request a refresh if the observation needs one. Pass this method to `listen` of a cluster."""
+        if self._is_requested:
+            return
+        if observation.kind is Kind.TICK and not events:
+            return  # after a tick, only the ages are new
+
+        can_defer = self._is_stable and self._deferred_count < MAX_DEFERRED
+        if can_defer and all(event.type in PERIODIC_TYPES for event in events):
+            self._deferred_count += 1
+        else:
+            self.request_refresh()
+
+    def request_refresh(self) -> None:
+        """Refresh when the next frame is due."""
+        if self._is_requested:
+            return
+        self._is_requested = True
+        if self._is_visible():
+            passed_ms = self._since_refresh.elapsed()
+            wait_ms = COALESCE_MS if passed_ms > QUIET_MS else max(0, FRAME_MS - passed_ms)
+            wait_ms = max(wait_ms, self._backoff_ms - passed_ms)
+            self._frame_timer.start(wait_ms)
+            self._due_ms = min(self._due_ms, passed_ms + wait_ms)
+
+    def refresh(self) -> None:
+        """Call the callback of each visible panel now. No panel is refreshed if the window is hidden or minimised."""
+        self._frame_timer.stop()
+        self._is_requested = False
+        self._deferred_count = 0
+
+        late_ms = self._since_refresh.restart() - self._due_ms
+        if late_ms > STALL_MS:
+            _log.warning("slow frame: the window did not respond for %d ms", late_ms)
+        self._due_ms = inf
+        if not self._is_visible():
+            return
+
+        self._is_stable = self._can_wait()
+        for panel, refresh in self._panels:
+            if not panel.isVisible():
+                continue
+            try:
+                refresh()
+            except Exception as error:  # noqa: BLE001 - the others must not keep showing old data as live
+                # Report it like any other error in a slot.
+                sys.excepthook(type(error), error, error.__traceback__)
+
+        # Back off after a slow refresh. Otherwise frames run back to back and starve the connections.
+        refresh_ms = self._since_refresh.elapsed()
+        self._backoff_ms = min(refresh_ms * _BACKOFF_FACTOR, _MAX_BACKOFF_MS) if refresh_ms > STALL_MS else 0
+        age_ms = max(STABLE_MS if self._is_stable else AGE_MS, self._backoff_ms)
+        self._age_timer.start(age_ms)
+        self._due_ms = min(self._due_ms, refresh_ms + age_ms)
+
+    def stop(self) -> None:
+        """Stop refreshing, and remove all panels."""
+        self._window.removeEventFilter(self)
+        self._frame_timer.stop()
+        self._age_timer.stop()
+        self._panels.clear()
+
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Update the panels when the window becomes visible, and stop while it is hidden."""
+        if event.type() in {QEvent.Type.Show, QEvent.Type.Hide, QEvent.Type.WindowStateChange}:
+            if self._is_visible():
+                self._age_timer.start(AGE_MS)
+                self._is_stable = False
+                self._is_requested = True
+                self._frame_timer.start(0)
+            else:
+                self._age_timer.stop()
+                self._frame_timer.stop()
+                self._is_stable = True
+                self._is_requested = False
+                self._due_ms = inf
+        return False
+
+    def _is_visible(self) -> bool:
+        return self._window.isVisible() and not self._window.isMinimized()

@@ -1,0 +1,89 @@
+"""Sizes in device-independent pixels, by the width of the window."""
+
+from functools import cache
+from typing import Final, NamedTuple
+
+from PySide6.QtGui import QFontDatabase, QFontInfo
+
+MARGIN: Final = 24
+"""This is the distance from the edge of the window to its text."""
+OUTDENT: Final = 16
+"""The backgrounds of cards and rows extend this far into the margin."""
+WIDE_PX: Final = 2_560
+"""From this width on, the timeline is beside the graphs."""
+
+
+class Dimensions(NamedTuple):
+    """Sizes in pixels. `ui_font` scales the four font sizes; `dimensions_for` has already scaled the others.
+
+    Attributes:
+        axis: The font size of axes.
+        body: The font size of normal text.
+        title: The font size of titles.
+        headline: The font size of the headline.
+        top_bar: The height of the top bar.
+        header: The height of the area in the colour of the cluster's health, including the top bar.
+        lane: The height of a lane.
+        row: The height of a timeline row.
+        gutter: The maximum width at the left of the lanes, for the names of nodes.
+        inspector: The default width of the side panel.
+        names: The width at the right of the graphs, for their legends.
+    """
+
+    axis: int = 11
+    body: int = 13
+    title: int = 17
+    headline: int = 28
+    top_bar: int = 34
+    header: int = 100
+    lane: int = 16
+    row: int = 24
+    gutter: int = 144
+    inspector: int = 400
+    names: int = 236
+
+
+_SMALL: Final = Dimensions()
+_LARGE: Final = _SMALL._replace(headline=44, header=157, lane=20, inspector=440)
+_WIDE: Final = Dimensions(
+    axis=13,
+    body=15,
+    title=20,
+    headline=52,
+    top_bar=46,
+    header=178,
+    lane=24,
+    row=30,
+    gutter=168,
+    inspector=520,
+    names=270,
+)
+
+
+def dimensions_for(width: int) -> Dimensions:
+    """Return the font and layout sizes for a window that is `width` pixels wide."""
+    if width < 1_920:
+        dimensions = _SMALL
+    elif width < WIDE_PX:
+        dimensions = _LARGE
+    else:
+        dimensions = _WIDE
+    return _scaled_dimensions(dimensions, text_scale())
+
+
+@cache
+def _scaled_dimensions(dimensions: Dimensions, scale: float) -> Dimensions:
+    fonts = Dimensions._fields.index("top_bar")
+    return Dimensions(*dimensions[:fonts], *(round(px * scale) for px in dimensions[fonts:]))
+
+
+@cache
+def text_scale() -> float:
+    """Return how much larger the system's font is than our body text, from 1 to 2. It needs the QApplication."""
+    system_px = QFontInfo(QFontDatabase.systemFont(QFontDatabase.SystemFont.GeneralFont)).pixelSize()
+    return min(max(system_px / _SMALL.body, 1.0), 2.0)
+
+
+def scaled(px: float) -> int:
+    """Return `px` multiplied by `text_scale()`, the factor of the system's font size, in whole pixels."""
+    return round(px * text_scale())

@@ -1,0 +1,246 @@
+"""A dialog that writes a file in the background, and shows the progress, or why it failed."""
+
+import re
+from collections.abc import Callable, Iterable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import QFileInfo, QStandardPaths, Qt, Signal
+from PySide6.QtGui import QCloseEvent
+from PySide6.QtWidgets import (
+    QFileDialog,
+    QFormLayout,
+    QLabel,
+    QLayout,
+    QLineEdit,
+    QMessageBox,
+    QProgressBar,
+    QRadioButton,
+    QWidget,
+)
+
+from helios_desktop.core.journal.files import CancelledError, RecordingError
+from helios_desktop.core.model.formatting import TimeStyle, moment
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
+from helios_desktop.core.system.threads import Progress, run_with_progress
+from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.widgets.buttons import make_button
+from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row
+from helios_desktop.qt.widgets.labels import make_note, show_kind
+from helios_desktop.qt.widgets.layouts import hbox, vbox
+from helios_system.tasks import Tasks
+
+_PROGRESS_STEPS: Final = 1_000
+_NOT_IN_NAMES: Final = re.compile(r"[^\w.-]+")
+
+Write = Callable[[Path, Progress], str]
+"""Writes the file in a thread, reports its progress, and checks whether it was cancelled. Returns the sentence to show.
+
+Raises `ExportError` or `RecordingError` with a sentence, or `CancelledError`.
+"""
+
+
+class BaseSaveDialog(ModalDialog):
+    """A dialog that writes a file in the background. Open it with `open()`; closing it cancels the writing.
+
+    Subclasses fill it with `lay_out`.
+
+    Args:
+        title: The text of the title bar.
+        path: The suggested file.
+        make_writer: Called when the writing starts. Returns the function that writes the file with the chosen options.
+        tasks: Runs the writing.
+        parent: A widget of the window that the dialog belongs to.
+
+    Attributes:
+        path: The text field with the file name.
+    """
+
+    written = Signal(str, object)
+    """The sentence of the result, and the `Path` of the file. The dialog closes then."""
+
+    def __init__(
+        self, title: str, path: Path, make_writer: Callable[[], Write], tasks: Tasks, parent: QWidget | None
+    ) -> None:
+        super().__init__(title, parent)
+        self._make_writer = make_writer
+        self._tasks = tasks
+        self._choices: tuple[QWidget, ...] = ()
+        self.is_writing = False
+        self._is_cancelled = False
+        self._is_abandoned = False
+        self.path = QLineEdit(str(path))
+        self.progress = QProgressBar()
+        self.message = make_note()
+        self.save_button = make_button("Save", self.start)
+        self.cancel = make_button("Cancel", self.reject)
+        self._browse = make_button("Choose…", self.choose_file)
+
+    def reject(self) -> None:
+        """Cancel the writing, or close the dialog if it is not writing."""
+        if self.is_writing:
+            self._is_cancelled = True
+        else:
+            super().reject()
+
+    def closeEvent(self, event: QCloseEvent) -> None:
+        """Close even while it writes, since a refusal would cancel a logout. It is deleted when the writing ends."""
+        if self.is_writing:
+            self._is_cancelled = self._is_abandoned = True
+            self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose, on=False)
+            super().reject()
+        super().closeEvent(event)
+
+    def start(self) -> None:
+        """Start to write the file named in `path`, and ask first if it exists. Needs the running event loop.
+
+        The call is ignored while a file is being written. Without a file name, the dialog shows an error.
+        """
+        if self.is_writing:
+            return
+        path = self._typed_path()
+        if path is None:
+            self._show_message("Enter a file name.", kind="problem")
+            self.path.setFocus()
+        elif QFileInfo(path).isFile():
+            self._ask_to_replace(path)
+        else:
+            self._begin(path)
+
+    def _ask_to_replace(self, path: Path) -> None:
+        question = f"“{path.name}” already exists. Do you want to replace it?"
+        box = QMessageBox(QMessageBox.Icon.NoIcon, self.windowTitle(), question, parent=self)
+        box.setTextFormat(Qt.TextFormat.PlainText)
+        box.addButton("Replace", QMessageBox.ButtonRole.AcceptRole).clicked.connect(lambda: self._begin(path))
+        box.setDefaultButton(box.addButton(QMessageBox.StandardButton.Cancel))
+        box.finished.connect(box.deleteLater)
+        box.open()
+
+    def _begin(self, path: Path) -> None:
+        self._is_cancelled = False
+        self._set_writing(is_writing=True)
+        self._tasks.start(self._write(path, self._make_writer()))
+
+    def lay_out(
+        self, form: QFormLayout, *parts: QWidget | QLayout, choices: Iterable[QWidget], left: Iterable[QWidget] = ()
+    ) -> None:
+        """Fill the dialog, and connect its buttons. Call it once.
+
+        Args:
+            form: The options of the subclass. A row for the file name is added.
+            *parts: Placed below the form.
+            choices: The widgets that are disabled while the file is written.
+            left: Further widgets for the left of the footer.
+        """
+        self._choices = (*choices, self.path, self._browse, self.save_button)
+        self.path.setAccessibleName("File")
+        self.progress.setAccessibleName("Progress")
+        self.progress.setRange(0, _PROGRESS_STEPS)
+        self.progress.setTextVisible(False)
+        self.progress.setVisible(False)
+        add_row(form, "File", self.path, hbox(self.path, self._browse, grows=self.path))
+        self.body.setSpacing(PAD)
+        self.body.addLayout(vbox(form, *parts, self.message, gap=PAD))
+        self.add_buttons(self.cancel, self.save_button, left=(*left, self.progress))
+        self.path.textChanged.connect(self._path_changed)
+        self._path_changed()
+
+    async def _write(self, path: Path, write: Write) -> None:
+        message = "No file was written."
+        kind = "problem"
+        try:
+            work = partial(write, path)
+            message = await run_with_progress(
+                work, progress=self._show_progress, should_stop=lambda: self._is_cancelled
+            )
+        except (CancelledError, ExportError, RecordingError) as error:
+            # Cancelling also interrupts the reading of the recording, which then fails with any of these errors.
+            message, kind = (str(ExportCancelled()), "dim") if self._is_cancelled else (str(error), "problem")
+        else:
+            kind = "dim"
+            self.written.emit(message, path)
+            self.accept()
+        finally:
+            self._set_writing(is_writing=False)
+            self._show_message(message, kind=kind)
+            if self._is_abandoned:
+                self.deleteLater()
+
+    def _show_progress(self, done: float) -> None:
+        self.progress.setRange(0, _PROGRESS_STEPS if done else 0)  # the total is unknown while it is counted
+        self.progress.setValue(round(done * _PROGRESS_STEPS))
+
+    def _set_writing(self, *, is_writing: bool) -> None:
+        self.is_writing = is_writing
+        for choice in self._choices:
+            choice.setEnabled(not is_writing)
+        self.progress.setVisible(is_writing)
+        self.progress.setValue(0)
+        if is_writing:
+            self._show_message("")
+            self.cancel.setFocus()
+
+    def _show_message(self, message: str, *, kind: str = "dim") -> None:
+        self.message.setText(message)
+        self.message.setVisible(bool(message))
+        show_kind(self.message, kind)
+        self.fit()
+
+    def _typed_path(self) -> Path | None:
+        text = self.path.text().strip()
+        if not text:
+            return None
+        try:
+            return Path(text).expanduser()
+        except RuntimeError:
+            return Path(text)  # ~ and an unknown user
+
+    def _path_changed(self) -> None:
+        path = self._typed_path()
+        # Python's own `is_file` raises if a name is too long, or access to a folder is denied.
+        replaces = path is not None and QFileInfo(path).isFile()
+        self._show_message("This file already exists." if replaces else "")
+
+    def choose_file(self) -> QFileDialog:
+        """Open and return a file dialog, without waiting. The chosen name goes into the text field `path`."""
+        dialog = QFileDialog(self, self.windowTitle(), self.path.text())
+        dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
+        dialog.setDefaultSuffix(Path(self.path.text()).suffix.removeprefix("."))
+        # The writing dialog asks before it replaces a file.
+        dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
+        dialog.fileSelected.connect(self.path.setText)
+        dialog.finished.connect(dialog.deleteLater)
+        dialog.open()
+        return dialog
+
+
+def radio_rows(choices: Iterable[tuple[QRadioButton, QLabel]]) -> QLayout:
+    """Return a vertical layout with one row per pair: the radio button, and the label at its right."""
+    return vbox(*(hbox(*choice, None, gap=10) for choice in choices))
+
+
+def default_folder(last_folder: str) -> Path:
+    """Return `last_folder` if it exists, otherwise the user's documents folder or home."""
+    documents = QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation)
+    return next((Path(known) for known in (last_folder, documents) if QFileInfo(known).isDir()), Path.home())
+
+
+def default_path(source: ClusterSource, suffix: str, last_folder: str = "") -> Path:
+    """Return an unused path to suggest for a new file, such as `prod-2025-12-29-0310.csv`.
+
+    Args:
+        source: Supplies the name of the cluster and the time, which is written as local time.
+        suffix: The file extension, with its dot.
+        last_folder: The preferred folder. If it is "" or missing, `default_folder` chooses another.
+    """
+    folder = default_folder(last_folder)
+    name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"
+    at = moment(source.now_ns(), TimeStyle.LOCAL)
+    stem = first = f"{name}-{at:%Y-%m-%d-%H%M}"
+    number = 1
+    while any(folder.glob(f"{stem}.*")):  # any suffix, because it changes with the format
+        number += 1
+        stem = f"{first}-{number}"
+    return folder / f"{stem}{suffix}"

@@ -1,0 +1,72 @@
+"""Finds out why a real cluster is not observed, recorded or alerted about. A reason is "" if all is well."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from helios_desktop.core.alerts.conditions import is_reporting
+from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, assess, is_state_old
+from helios_desktop.core.config.setting_reader import ConfigProblem
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.health import Health, Writes
+from helios_desktop.core.model.text_utils import as_sentence
+from helios_protocol.timestamps import NS, EpochNs
+
+STARTING: Final = "The recorder is starting."
+MAX_UNWRITTEN_NS: Final = 60 * NS
+"""A disk that hangs reports no error, so only the age of the last write shows it."""
+
+
+def slowdown_of(state: ClusterState) -> int:
+    """Return the largest factor on the usual polling period among the connected observers; 1 for the usual pace."""
+    polling = (observer for observer in state.active_observers if observer.connection.phase not in NOT_CONNECTED)
+    return max((observer.capabilities.slowdown for observer in polling), default=1)
+
+
+def why_not_observing(state: ClusterState, now_ns: EpochNs) -> str:
+    """Return why the cluster's state is unknown; "" if the cluster is observed.
+
+    A cluster is observed while a member reports, and also while its members are proved to be down.
+
+    Args:
+        state: The monitor's current state.
+        now_ns: The current time, from `Monitor.now_ns`.
+    """
+    health = assess(state, now_ns)
+    is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.active_observers))
+    if state.members and is_known and not is_state_old(state, now_ns):
+        return ""
+    if health.level is Health.DEGRADED:  # headline and detail are about an open incident, so neither gives the reason
+        return "No member is reporting."
+    return health.detail or health.headline
+
+
+def why_not_recording(status: RecordingStatus | None, now_ns: EpochNs) -> str:
+    """Return why the cluster is not being recorded; "" if it is.
+
+    Args:
+        status: The recording status of a running monitor. None means that another process is recording.
+        now_ns: The time of the monitor's last observation.
+    """
+    if status is None:
+        return "Another process is recording this cluster. Stop it, or run this recorder as another user."
+    if status.problem:
+        return as_sentence(status.problem)
+    written_ns = max(status.until_ns or 0, status.started_ns or 0)
+    if written_ns and now_ns - written_ns > MAX_UNWRITTEN_NS:
+        return f"Nothing was written for {age_text(now_ns - written_ns)}. Check the disk."
+    return "" if status.is_recording else STARTING
+
+
+def why_not_delivering(failures: Sequence[str], problems: Sequence[ConfigProblem]) -> str:
+    """Return why alerts may not be delivered; "" if there is no problem.
+
+    Args:
+        failures: The notifier's current problems, as sentences.
+        problems: The errors in the settings file. Every error counts, because a misspelled key or section may have been
+            meant as the webhook.
+    """
+    if not problems:
+        return " ".join(failures)
+    where = f" in line {problems[0].line}" if problems[0].line else ""
+    return " ".join([*failures, f"settings.toml has an error{where}, so alerts may be off. The log has the details."])

@@ -1,0 +1,64 @@
+"""Calls a function that may never return."""
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
+from typing import Any, Final
+
+from helios_system.timeouts import wait_at_most
+
+TIME_LIMIT_S: Final = 2.0
+"""This leaves room for a request with a timeout of 1 s, and is well below the period of the status."""
+
+
+class CallbackRunner:
+    """Runs at most one call of a function at a time, in a daemon thread.
+
+    An executor would not do: Python waits for its threads at the exit, so a call that hangs would keep the process.
+    """
+
+    def __init__(self, function: Callable[[], Any], thread_name: str) -> None:
+        self._function = function
+        self._thread_name = thread_name
+        self._running: Future[Any] | None = None
+        self._deadline_s = 0.0
+
+    async def outcome(self) -> Any:
+        """Call the function, or join the call that is running.
+
+        Returns:
+            Its result, or the exception that it raised. After `TIME_LIMIT_S`, a `TimeoutError`; a later result is
+            discarded, because it would be stale.
+        """
+        running = self._running
+        if running is None or running.done():
+            running = Future()
+            try:
+                threading.Thread(target=self._call, args=(running,), name=self._thread_name, daemon=True).start()
+            except RuntimeError as error:  # the process is ending, or has too many threads
+                return error
+            self._running = running
+            self._deadline_s = time.monotonic() + TIME_LIMIT_S
+
+        if (left_s := self._deadline_s - time.monotonic()) > 0:
+            loop = asyncio.get_running_loop()
+            done = asyncio.Event()
+            running.add_done_callback(lambda _running: _wake(loop, done))
+            await wait_at_most(left_s, done.wait())
+        return running.result() if running.done() else TimeoutError(f"it has not returned within {TIME_LIMIT_S:g} s")
+
+    def _call(self, running: Future[Any]) -> None:
+        try:
+            outcome = self._function()
+        except BaseException as error:  # noqa: BLE001 - the caller's code, which may even call `sys.exit`
+            outcome = error
+        running.set_result(outcome)
+
+
+def _wake(loop: asyncio.AbstractEventLoop, done: asyncio.Event) -> None:
+    # `asyncio.wrap_future` would log an error if the gateway has ended meanwhile.
+    with suppress(RuntimeError):
+        loop.call_soon_threadsafe(done.set)

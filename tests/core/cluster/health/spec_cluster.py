@@ -1,0 +1,108 @@
+"""A cluster whose servers send only the guide's messages."""
+
+from collections.abc import Callable, Collection
+from typing import Any
+
+from helios_desktop.core.model.health import ClusterHealth
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Diagnosis,
+    Phase,
+    connection_observation,
+)
+from helios_protocol.timestamps import NS, format_timestamp
+from tests.replays.lab.replay import replay_with_history
+from tests.support.reducer_driver import THREE, ReducerDriver
+
+FIVE = (*THREE, "node4", "node5")
+
+
+class FakeSpecCluster(ReducerDriver):
+    """A cluster with one gateway per node, whose leader node1 has committed for 30 s, unless it is idle."""
+
+    def __init__(
+        self,
+        nodes: tuple[str, ...] = THREE,
+        spell: Callable[[dict[str, Any]], None] = lambda _data: None,
+        *,
+        writes: int = 50,
+        failing: Collection[str] = (),
+    ) -> None:
+        super().__init__(*map(address_of, nodes))
+        self.nodes = nodes
+        self.spell = spell
+        self.writes = writes
+        self.commit = 100
+        self.own: dict[str, dict[str, Any]] = {node: {} for node in nodes}
+        self.silent: set[str] = set()
+        self.failing = set(failing)
+        self.run(30)
+
+    def run(self, seconds: int) -> list[ClusterHealth]:
+        """Return the health of each second. `own` replaces parts of a node's status."""
+        seen = []
+        for _second in range(seconds):
+            if self.now_ns // NS % 5 == 0:
+                self.commit += self.writes
+                for node in (node for node in self.nodes if node not in self.silent):
+                    self.report(node)
+            self.wait(1)
+            seen.append(self.state.health)
+        return seen
+
+    def write(self, *counts: int) -> list[ClusterHealth]:
+        """Commit so many entries before each of the next statuses, and then none. Return the health of each second."""
+        seen = []
+        for count in counts:
+            self.writes = count
+            seen += self.run(5)
+        self.writes = 0
+        return seen
+
+    def report_uptime(self, node: str, seconds: int) -> None:
+        """Send an `uptime` message."""
+        self.frame(
+            address_of(node), "uptime", {"current_uptime": f"{seconds}s"}, timestamp=format_timestamp(self.now_ns)
+        )
+
+    def report(self, node: str) -> None:
+        """Send a `status` message, or for a `failing` node the guide's `error` in its place."""
+        if node in self.failing:
+            self.frame(address_of(node), "error", {"error": "Failed to retrieve cluster status"})
+            return
+        peers = [other for other in self.nodes if other != node]
+        data: dict[str, Any] = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "term": 1}
+        data |= {"leader": "node1"}
+        data |= {"commit_index": self.commit, "last_applied": self.commit, "peers": peers} | self.own[node]
+        self.spell(data)
+        self.frame(address_of(node), "status", data, timestamp=format_timestamp(self.now_ns))
+
+    def fail(self, nodes: Collection[str], cause: Cause = Cause.REFUSED, diagnosis: Diagnosis = Diagnosis.NONE) -> None:
+        """Close the connections, and let the next attempts fail."""
+        for node in nodes:
+            self.silent.add(node)
+            self.phase(address_of(node), Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+            change = ConnectionChange(Phase.BACKOFF, cause, attempt=2, diagnosis=diagnosis)
+            self.see(connection_observation(address_of(node), 1, self.now_ns, change))
+
+    def reconnect(self, nodes: Collection[str]) -> None:
+        """Open the connections again, and send a status on each."""
+        for node in nodes:
+            self.silent.discard(node)
+            self.live(address_of(node))
+            self.report(node)
+
+    def elect(self, leader: str, term: int) -> None:
+        """Let the next statuses show a new leader."""
+        for node in self.nodes:
+            self.own[node] = {"state": "Leader" if node == leader else "Follower", "term": term, "leader": leader}
+
+    def alerts(self) -> list[tuple[int, str]]:
+        """Return the second of the run and the level of each notification."""
+        _rows, history = replay_with_history(self.observations, self.observations[0].received_ns)
+        return [(round(news.at), news.level) for news in history.sent() if news.is_about_cluster]
+
+
+def address_of(node: str) -> str:
+    return f"{node}:8080"

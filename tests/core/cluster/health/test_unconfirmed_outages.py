@@ -1,0 +1,141 @@
+"""An outage that was only guessed from silence is withdrawn if nothing supports it."""
+
+from collections.abc import Collection
+
+import pytest
+
+from helios_desktop.core.cluster.incidents.rows import incident_rows
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.incident import WITHDRAWAL
+from helios_desktop.core.timeline.fault_rows import rows_of_incident
+from tests.core.cluster.health.outages import come_back, running_for_a_day
+from tests.core.cluster.health.spec_cluster import FakeSpecCluster
+from tests.replays.lab.replay import replay_with_history
+from tests.support.reducer_driver import NS, THREE
+
+OLD_UPTIME_S = 86_440
+
+
+def in_alarm(silent: Collection[str] = THREE[1:], writes: int = 0) -> FakeSpecCluster:
+    cluster = running_for_a_day(writes=writes)
+    cluster.fail(silent)
+    assert cluster.run(40)[-1].level is Health.CRITICAL
+    return cluster
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("silent", [THREE[1:], THREE[:2]])
+def test_idle_cluster_whose_gateways_return_with_their_old_uptimes_had_no_outage(silent: tuple[str, ...]) -> None:
+    cluster = in_alarm(silent)
+    assert cluster.state.health.detail == "Writes are probably stopped, unless only the gateways are down."
+    come_back(cluster, silent, OLD_UPTIME_S)
+    cluster.run(60)
+    (row,) = incident_rows(cluster.events)
+    assert cluster.state.outages == ()
+    assert row.incident.record()["outages"] == []
+    assert row.severity == Severity.WARNING
+    assert row.writes == ""
+    assert len(row.incident.withdrawn_outages) == 1
+    assert [inner.type for inner in rows_of_incident(row)] == ["fault", "fault"]
+    *_earlier, alarm, closing = replay_with_history(cluster.observations, 0)[1].notifications
+    assert alarm.level == "critical"
+    assert closing.level == "resolved"
+    assert "only the gateways" in alarm.text
+    assert closing.text.endswith(WITHDRAWAL)
+
+
+def test_guess_is_withdrawn_only_when_the_last_node_is_back() -> None:
+    cluster = in_alarm()
+    come_back(cluster, ["node2"], OLD_UPTIME_S)
+    cluster.run(100)
+    assert cluster.state.outages
+    come_back(cluster, ["node3"], OLD_UPTIME_S + 100)
+    cluster.run(5)
+    assert not cluster.state.outages
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("support", ["commits ended", "new term", "restart", "no uptime", "no leader"])
+def test_guess_stays_if_anything_supports_it(support: str) -> None:
+    cluster = in_alarm(writes=50 if support == "commits ended" else 0)
+    if support == "no leader":
+        cluster.own["node1"] = {"state": "Follower", "leader": ""}
+        cluster.run(15)
+    cluster.elect("node1", 2 if support == "new term" else 1)
+    come_back(cluster, ["node2"], OLD_UPTIME_S + 15)
+    cluster.reconnect(["node3"])
+    if support != "no uptime":
+        cluster.report_uptime("node3", 1 if support == "restart" else OLD_UPTIME_S + 15)
+    cluster.run(60)
+    assert cluster.state.outages[0].shortest_ns >= 30 * NS
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("writes", [0, 50])
+@pytest.mark.parametrize("are_back", [False, True])
+def test_commit_withdraws_the_guess_if_the_nodes_stay_silent(writes: int, are_back: bool) -> None:
+    cluster = in_alarm(writes=writes)
+    cluster.writes = 50
+    cluster.run(5)
+    cluster.reconnect(THREE[1:] if are_back else ())
+    cluster.run(20)
+    (row,) = incident_rows(cluster.events)
+    assert len(cluster.state.outages) == len(row.incident.outages) == are_back
+
+
+def test_uptimes_that_arrive_after_the_incident_has_closed_change_nothing() -> None:
+    cluster = in_alarm()
+    cluster.reconnect(THREE[1:])
+    cluster.run(60)
+    for node in THREE:
+        cluster.report_uptime(node, OLD_UPTIME_S + 60)
+    cluster.run(5)
+    (row,) = incident_rows(cluster.events)
+    assert cluster.state.outages == row.incident.outages != ()
+
+
+def test_second_outage_of_a_busy_cluster_is_not_taken_for_that_of_an_idle_one() -> None:
+    cluster = in_alarm(writes=50)
+    cluster.reconnect(THREE[1:])
+    cluster.write(50)
+    cluster.fail(THREE[1:])
+    cluster.run(60)
+    come_back(cluster, THREE[1:], OLD_UPTIME_S + 65)
+    cluster.write(50, 50, 50)
+    assert len(cluster.state.outages) == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("late_s", [20, 35, 100])
+def test_withdrawn_outage_is_restored_if_the_nodes_were_back_before_their_gateways(late_s: int) -> None:
+    cluster = in_alarm(writes=50)
+    cluster.writes = 50
+    cluster.run(late_s)
+    assert not cluster.state.outages
+    come_back(cluster, THREE[1:], late_s + 1)
+    cluster.run(50)
+    (row,) = incident_rows(cluster.events)
+    (outage,) = cluster.state.outages
+    assert row.incident.outages == (outage,)
+    assert row.incident.withdrawn_outages == ()
+
+
+def test_guess_is_withdrawn_although_the_monitor_saw_nothing_for_a_while() -> None:
+    cluster = in_alarm()
+    cluster.fail(["node1"])
+    cluster.run(60)
+    come_back(cluster, THREE, OLD_UPTIME_S + 60)
+    cluster.run(10)
+    assert not cluster.state.outages
+
+
+def test_node_that_was_lost_long_before_does_not_support_the_guess() -> None:
+    cluster = running_for_a_day(writes=0)
+    for node in THREE[1:]:
+        cluster.fail([node])
+        cluster.run(60)
+    assert cluster.state.outages
+    come_back(cluster, ["node3"], OLD_UPTIME_S + 80)
+    cluster.run(10)
+    assert not cluster.state.outages

@@ -1,0 +1,40 @@
+"""What a new type of message needs beside its body: each test names a place that would otherwise be forgotten."""
+
+import zlib
+
+from msgspec import Struct
+
+from helios_desktop.core.cluster import state
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.model import member_report
+from helios_desktop.core.model.event_types import EVENT_TYPES
+from helios_desktop.core.sources.helios.codec import REST_BODIES
+from helios_desktop.core.sources.registry import SOURCES
+from helios_protocol.message_types import MESSAGE_TYPES, types_of
+from helios_protocol.messages import Body, Malformed, Unknown
+from helios_protocol.topics import Topic
+
+
+def test_each_message_body_can_be_decoded() -> None:
+    assert set(REST_BODIES.values()) == set(Body.__subclasses__()) - {Unknown, Malformed}
+
+
+def test_each_message_type_has_event_type() -> None:
+    assert MESSAGE_TYPES.keys() <= EVENT_TYPES.keys()
+
+
+def test_each_topic_belongs_to_one_message_type() -> None:
+    bodies = {topic: {MESSAGE_TYPES[name].body for name in types_of(topic)} for topic in Topic}
+    assert [topic for topic in Topic if len(bodies[topic]) != 1] == []
+
+
+def test_fold_version_is_raised_if_the_fields_of_the_state_change() -> None:
+    modules = (state, member_report)
+    structs = [
+        kind for item in modules for kind in vars(item).values() if isinstance(kind, type) and issubclass(kind, Struct)
+    ]
+    structs += [source.reader.memory for source in SOURCES.values()]
+    fields = repr(sorted({kind.__struct_encode_fields__ for kind in structs}))
+    # If this fails, raise FOLD_VERSION, and then update both numbers here.
+    assert FOLD_VERSION == 89
+    assert zlib.crc32(fields.encode()) == 3_179_257_658

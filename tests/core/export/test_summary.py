@@ -1,0 +1,173 @@
+"""What a report and a Markdown export say first, and what they do not claim."""
+
+from datetime import UTC
+from pathlib import Path
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan
+from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.exporter import ExportRequest, read_header
+from helios_desktop.core.export.formats import Format
+from helios_desktop.core.journal.appender import add_note
+from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.health import ClusterHealth, Health
+from helios_desktop.core.model.incident import Certainty, EndReason, Incident, Outage
+from helios_desktop.core.model.member_report import ListedMember
+from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.times import TimeBounds
+from helios_desktop.core.timeline.row import Query
+from helios_desktop.core.timeline.timeline import LiveUpdate
+from tests.support.incidents import incident_of
+from tests.support.reducer_driver import NS, START_S, THREE
+from tests.support.reports import opening, real_recording, report, section, sentences
+
+IMPACT = "Impact on writes"
+
+
+def ns(second: int) -> int:
+    return (START_S + second) * NS
+
+
+def outage(since_s: int, until_s: int, **fields: Any) -> Outage:
+    return Outage(TimeBounds(ns(since_s - 1), ns(since_s)), ns(until_s), ns(until_s + 1), **fields)
+
+
+def incident(cause: str, node: str, since_s: int, until_s: int | None = None, **fields: Any) -> Incident:
+    return incident_of(cause, [node], ns(since_s), None if until_s is None else ns(until_s), **fields)
+
+
+def markdown_opening(source: EventSource, until_ns: int | None = None) -> dict[str, str]:
+    request = ExportRequest(Format.MARKDOWN, 0, Query(filter=EventFilter(until_ns=until_ns)))
+    title, *paragraphs, _scope, _table = read_header(source, request).split("\n\n")
+    return {"Title": title.removeprefix("# ")} | dict(text.removeprefix("**").split(".** ") for text in paragraphs)
+
+
+def live_opening(*incidents: Incident, until_ns: int | None = None, **fields: Any) -> dict[str, str]:
+    """Return the opening for a live cluster after ten minutes. `fields` are those of its state."""
+    state = ClusterState(
+        now_ns=ns(600),
+        members={name: ListedMember(name) for name in THREE},
+        leaderships=(LeadershipSpan("node1", 1, ns(0)),),
+        open_incidents=tuple(item for item in incidents if not item.is_closed),
+        health=ClusterHealth(Health.HEALTHY, leader="node1"),
+    )
+    events = [Event("incident", item.since_ns, "", "", "", item, tick(item.since_ns)) for item in incidents]
+    live = LiveUpdate(
+        events=list(enumerate(events)),
+        start=0,
+        complete_from=0,
+        end=len(events),
+        is_new_log=True,
+        state=replace(state, **fields),
+        now_ns=state.now_ns,
+    )
+    return markdown_opening(EventSource(None, live), until_ns)
+
+
+@pytest.mark.slow
+def test_report_and_markdown_of_two_failures_begin_alike(tmp_path: Path) -> None:
+    path = real_recording(tmp_path, "plain-leader-then-follower-killed")
+    with JournalReader(path) as reader:
+        at_ns = reader.runs()[0].started_ns + 90 * NS
+    add_note(path, new_note("Paged.", at_ns, at_ns))
+    page = report(path, zone=UTC)
+
+    texts = opening(page)
+    assert texts == markdown_opening(EventSource(path))
+    assert texts.pop("Notes").endswith(" Paged.")
+    assert texts == {
+        "Title": "Writes were stopped for 59 to 67 s",
+        IMPACT: "Writes were stopped for 59 to 67 s, from about 16:16:31 until about 16:17:33. "
+        "Writes may have paused for up to 16 s between 16:15:51 and 16:16:06.",
+        "Cause": "node1 was down, and then node3 too, so there was no quorum.",
+        "At the end": "Healthy since 16:17:33; node2 is leader.",
+    }
+    assert [line.split()[1] for line in sentences(page)] == ["node1,", "node2", "node3", "Writes", "Note:", "node2"]
+    assert "Do the same for node3 (16:16:26)." in section(page, "What to do").text
+
+
+def test_many_interruptions_are_summed_up() -> None:
+    lengths_s = {100: 10, 150: 40, 200: 30, 250: 20, 300: 15, 350: 0}
+    incidents = [
+        incident("stopped", "node2", at_s, at_s + 45, outages=(outage(at_s, at_s + length_s),))
+        for at_s, length_s in lengths_s.items()
+    ]
+    texts = live_opening(*incidents)
+    assert texts["Title"] == "Writes were stopped for 40 to 42 s (longest of 5 interruptions)"
+    assert texts[IMPACT].endswith(
+        "2 more interruptions lasted 25 to 29 s in all. 1 more possible interruption lasted up to 2.0 s."
+    )
+    assert texts["Cause"].startswith("There were 6 incidents; these 3 mattered most. 08:02:30 to 08:03:15: node2")
+
+
+def test_node_that_was_down_matters_more_than_a_change_of_the_same_severity() -> None:
+    texts = live_opening(incident("membership_change", "node3", 100, 110), incident("stopped", "node2", 200, 230))
+    assert texts["Title"].startswith("node2 was down")
+
+
+def test_outage_whose_start_was_not_seen_may_have_begun_earlier() -> None:
+    found_outage = replace(outage(100, 140), is_begin_seen=False)
+    texts = live_opening(incident("stopped", "node2", 100, outages=(found_outage,)))
+    assert "from 08:01:40 or earlier" in texts[IMPACT]
+
+
+def test_no_outage_is_the_longest_while_another_lasts() -> None:
+    lasting = replace(outage(590, 600), ended_ns=None)
+    texts = live_opening(incident("stopped", "node2", 100, outages=(outage(100, 140), lasting)))
+    assert texts["Title"] == "Writes were stopped for 40 to 42 s (one of 2 interruptions)"
+    assert texts[IMPACT].endswith("for at least 10 s, from about 08:09:50; no end was seen.")
+    assert texts["At the end"] == "Not resolved at 08:10:00. node2 was down. Writes had not been seen to resume."
+
+
+def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
+    local = outage(100, 140, certainty=Certainty.LOCAL, observed=("node1",), unobserved=("node2", "node3"))
+    texts = live_opening(incident("unreachable", "node2", 100, 140, outages=(local,)))
+    assert texts["Title"] == "node1 could not write for 40 to 42 s"
+    assert texts[IMPACT].endswith("Without reports from node2 and node3, it is unknown whether the rest could write.")
+
+
+@pytest.mark.parametrize(
+    ("fields", "addition"),
+    [
+        ({"wrote": True}, ""),
+        ({"wrote": True, "slow_s": 40}, " For a time, writes were slow."),
+        ({}, " It is unknown whether writes worked during 1 of the incidents."),
+    ],
+)
+def test_impact_of_several_incidents_without_an_outage(fields: dict[str, Any], addition: str) -> None:
+    texts = live_opening(
+        incident("stopped", "node2", 10, 50, wrote=True), incident("frozen", "node3", 90, 99, **fields)
+    )
+    assert texts[IMPACT] == f"No interruption was seen.{addition}"
+
+
+@pytest.mark.parametrize(("node", "title"), [("", "Data was lost"), ("node2", "Data differed between members")])
+def test_worst_danger_to_the_data_is_the_title(node: str, title: str) -> None:
+    texts = live_opening(
+        incident("data_lost", node, 10, 20, ending=EndReason.EXPIRED),
+        incident("stopped", "node3", 100, 150, outages=(outage(100, 140),)),
+        incident("data_differs", "", 200, 210),
+    )
+    assert texts["Title"] == title
+    assert texts["At the end"].endswith("The damage cannot be undone.")
+
+
+def test_present_health_is_not_claimed_for_an_earlier_range() -> None:
+    stop = incident("stopped", "node2", 60, 120)
+    assert live_opening(stop)["At the end"] == "Healthy since 08:02:00; node1 is leader."
+    assert live_opening(stop, until_ns=ns(200))["At the end"].startswith("No fault was seen after 08:02:00;")
+    assert live_opening(stop, until_ns=ns(90))["At the end"] == (
+        "Not resolved at 08:01:30. node2 was down. That was over by 08:02:00, after this range."
+    )
+
+
+def test_without_any_leader_nothing_is_claimed() -> None:
+    texts = live_opening(leaderships=())
+    assert texts["Title"] == "No leader was reported"
+    assert texts[IMPACT].startswith("Unknown")

@@ -1,0 +1,403 @@
+"""Which history a cluster continues, what a new run says about the time in between, and retention."""
+
+import asyncio
+import os
+import random
+import re
+import shutil
+import sqlite3
+import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, closing
+from datetime import UTC
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.cli.exit_codes import CommandError
+from helios_desktop.cli.history import history_of
+from helios_desktop.core.cluster.offline_changes import first_tick, last_seen_in
+from helios_desktop.core.cluster.reducer import apply_observation
+from helios_desktop.core.cluster.state import ClusterState, LastSeen
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.journal.appender import JournalAppender, add_note
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.files import opened
+from helios_desktop.core.journal.notes import new_note
+from helios_desktop.core.journal.paths import is_set_aside, journal_folder
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.monitor.journal_lookup import apply_retention, choose_history, list_histories, parse_key
+from helios_desktop.core.monitor.journaling import describe_run, journal_of, watch
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.files import WriterLock
+from helios_desktop.core.timeline.timeline import read_timeline
+from helios_protocol.subscription import PING_FRAME
+from helios_protocol.timestamps import NS, format_timestamp
+from helios_system.tasks import in_background
+from tests.support.command_line import run
+from tests.support.helios_days import NODES, record_days, zero_page
+from tests.support.reducer_driver import ReducerDriver
+from tests.support.spec_server import EXAMPLES, message_text, spec_server
+from tests.support.systems import CONFIG_HOME, DATA_HOME
+from tests.support.timelines import followed, rows_of
+from tests.support.waiting import until
+
+NOW_S = 1_800_000_000
+DAY_S = 86_400
+
+
+async def record(path: Path, addresses: str = "localhost:1", end_s: int = NOW_S, length_s: int = 20) -> Path:
+    await record_days(path, end_s, length_s, lambda second: "errors" if second == 9 else "calm", addresses)
+    return path
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("addresses", "saved_id", "expected"),
+    [
+        ("127.0.0.1:1", "", "unnamed"),
+        ("ws://[0::1]:1", "", "unnamed"),
+        ("c:3,https://B.example.:2", "", "unnamed"),
+        ("localhost:1", "just-named", "unnamed"),
+        ("earlier:1", "", "unnamed_2"),
+        ("localhost:2", "", "unnamed_2"),
+        ("127.0.0.2:1", "", "unnamed_2"),
+        ("localhost:1/east", "", "unnamed_2"),
+        ("prod:1", "", "profile-prod"),
+        ("localhost:1", "prod", "profile-prod"),
+        ("prod:1", "prod-after-deleting", "unnamed_2"),
+    ],
+)
+async def test_history_is_found(tmp_path: Path, addresses: str, saved_id: str, expected: str) -> None:
+    default = await record(tmp_path / "unnamed.journal", "localhost:1,b.example:2")
+    places = parse_key(["earlier:1,localhost:1,b.example:2"]).places
+    describe(default, places="\n".join(places))  # as 0.5.0 collected them
+    await record(tmp_path / "profile-prod.journal", "prod:1", NOW_S - DAY_S)
+    for name in ("demo-1", "a-damaged-20261229T101010"):
+        shutil.copy(default, tmp_path / f"{name}.journal")
+    assert choose_history(parse_key([addresses], saved_id), default).path.stem == expected
+
+
+def describe(path: Path, **about: str) -> None:
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", about.items())
+
+
+def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
+    at_ns = NOW_S * NS
+    seen = LastSeen(at_ns - DAY_S * NS, NODES, "node1", 5, 1_000, {"node1": at_ns - 90 * 3_600 * NS})
+    texts = message_text("status", EXAMPLES["status"] | status), message_text("uptime", {"current_uptime": uptime})
+    return [
+        first_tick(at_ns, seen),
+        connection_observation("a", 1, at_ns, ConnectionChange(Phase.LIVE)),
+        *(Observation("a", 1, at_ns, Kind.FRAME, text) for text in texts),
+        *(tick(at_ns + second * NS) for second in range(1, 7)),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("observations", "expected"),
+    [
+        (next_morning(), []),
+        (next_morning(term=9), ["node1 became leader, term 9 (by this time)"]),
+        (next_morning(term=6, state="Follower", leader="node2"), ["node2 became leader, term 6 (by this time)"]),
+        (
+            next_morning(peers=["node2", "node4"]),
+            ["node3 was removed from the cluster (by this time)", "node4 was added to the cluster (by this time)"],
+        ),
+        (next_morning("2h"), ["node1 restarted 2 h earlier, after an uptime of at least 2 d 18 h"]),
+        (
+            next_morning(term=2, commit_index=5_000, last_applied=5_000),
+            ["This may be another cluster, or a restored one: the term fell from 5 to 2."],
+        ),
+        (
+            next_morning(node_id="a1", leader="a1", peers=["a2"], term=9),
+            ["This may be another cluster: it has a1 and a2, all of them unknown."],
+        ),
+        (
+            next_morning(term=2, commit_index=9, last_applied=9),
+            [
+                (
+                    "This may be another cluster, or a restored one: "
+                    "the term fell from 5 to 2, and the commit index from 1000 to 9."
+                )
+            ],
+        ),
+    ],
+)
+def test_changes_since_the_last_run_get_rows(observations: list[Observation], expected: list[str]) -> None:
+    rows = rows_of(followed(observations))
+    assert [row.text.replace("\xa0", " ") for row in rows if row.type != "start"] == expected
+
+
+def test_run_that_never_connects_passes_on_what_was_seen() -> None:
+    seen = LastSeen(1, NODES, "node1", 5)
+    assert last_seen_in(apply_observation(ClusterState(), first_tick(NS, seen))[0]) == seen
+
+
+@pytest.mark.slow
+async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_path: Path) -> None:
+    old_s = NOW_S - 10 * DAY_S
+    aside = "old-damaged-20261229T101010"
+    for name in ("old", "noted", "open", "mixed", aside):
+        await record(tmp_path / f"{name}.journal", end_s=old_s)
+    add_note(tmp_path / "noted.journal", new_note("keep this", old_s * NS, old_s * NS))
+
+    def ages_in_days() -> dict[str, int]:
+        apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
+        return {history.path.stem: (NOW_S - history.first_ns // NS) // DAY_S for history in list_histories(tmp_path)}
+
+    assert ages_in_days() == {"old": 10, "noted": 10, "open": 10, "mixed": 10, aside: 10}  # the clock may be wrong
+    await record(tmp_path / "mixed.journal", length_s=3_700)
+    lock = WriterLock(tmp_path / "open.journal")
+    assert lock.acquire()
+    assert ages_in_days() == {"noted": 10, "open": 10, "mixed": 0, aside: 10}
+    lock.release()
+
+
+@pytest.mark.parametrize(
+    ("name", "address"),
+    [
+        ("prod", "localhost:1"),
+        ("prod", "ssh://cp1"),
+        pytest.param("http://127.0.0.1:1", "localhost:1", marks=pytest.mark.slow),
+    ],
+)
+async def test_commands_read_the_history_of_a_cluster_that_is_down(
+    name: str, address: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    for variable in (CONFIG_HOME, DATA_HOME):
+        monkeypatch.setenv(variable, str(tmp_path))
+    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=(address,), username="admin"))
+    export = ["export", name, "--since", "12h", "--out", "night.csv"]
+    with pytest.raises(CommandError, match=f"There is no history of {name}"):
+        await run(export, {})
+    for hours_ago in (13, 11):
+        await record(journal_folder() / "profile-p.journal", end_s=int(time.time()) - hours_ago * 3_600)
+    report = ["report", name, "--out", "r.html"]
+    for command in (export, report, ["incidents", name], ["incidents", name, "--since", "12h"], ["info", name]):
+        assert await run(command, {}) == 0
+        assert f"reading the history of {name}" in capsys.readouterr().err
+    assert (tmp_path / "night.csv").read_text("utf-8").count("reported an error") == 1
+
+
+def test_partitioned_old_leader_that_answers_first_is_no_other_cluster() -> None:
+    observations = next_morning(node_id="node2", leader="node2", peers=["node1", "node3"], term=4, commit_index=900)
+    observations[4:4] = (replace(observation, observer="b") for observation in next_morning()[1:3])
+    assert "cluster_reset" not in [row.type for row in rows_of(followed(observations))]
+
+
+@pytest.mark.slow
+async def test_neither_sleep_nor_a_date_that_servers_deny_confirms_the_date(tmp_path: Path) -> None:
+    old = await record(tmp_path / "old.journal", end_s=NOW_S - 365 * DAY_S)
+    started_ns = (NOW_S - 2 * 3_600) * NS
+    config = ClusterConfig("laptop", parse_addresses("localhost:2"), Credentials())
+    appender = JournalAppender(tmp_path / "slept.journal", describe_run(config, started_ns))
+    await appender.open()
+    monitor = Monitor(config, now_ns=lambda: started_ns, rng=random.Random(1), appender=appender)
+    monitor.apply(tick(started_ns), tick(started_ns + NS), tick(NOW_S * NS))
+    await monitor.close_recording()
+    apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
+    assert old.exists()
+
+    await record(tmp_path / "etcd.journal", length_s=3_700)
+    for differs in ("yes", ""):
+        describe(appender.path, clock_differs=differs)
+        apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
+        assert old.exists() is bool(differs)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("was_replaced", [False, True])
+@pytest.mark.parametrize("table", ["chunk", "meta"])
+async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
+    table: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    *,
+    was_replaced: bool,
+) -> None:
+    for variable in (CONFIG_HOME, DATA_HOME):
+        monkeypatch.setenv(variable, str(tmp_path))
+    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
+    await record(journal_folder() / "same-address.journal")
+    zero_page(own := await record(journal_folder() / "profile-p.journal"), table)
+    if was_replaced:
+        await record(own)
+        assert await run(["info", "prod"], {}) == 0
+        assert re.search(r"not read: \S+profile-p-damaged-\w+.journal is damaged", capsys.readouterr().err)
+    else:
+        with pytest.raises(CommandError, match=r"history of prod cannot be read\. \S+profile-p.journal is damaged"):
+            await run(["info", "prod"], {})
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("table", ["chunk", "event", "event_type", "checkpoint", "event_text_data", "run"])
+async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str, tmp_path: Path) -> None:
+    await record_days(path := tmp_path / "a.journal", NOW_S - DAY_S, 600, lambda _second: "errors")
+    zero_page(path, table)
+    await record(path)
+    with opened(path) as reader:
+        rows = rows_of(read_timeline(reader))
+    assert [row.type for row in rows] == ["start", "error"]
+    assert [is_set_aside(history.path) for history in list_histories(tmp_path)].count(True) == 1
+
+
+@pytest.mark.slow
+async def test_journal_that_could_never_be_exported_is_not_continued(tmp_path: Path) -> None:
+    path = await record(tmp_path / "a.journal", end_s=NOW_S - DAY_S)
+    with closing(sqlite3.connect(path)) as connection, connection:
+        connection.execute("UPDATE run SET ended_ns = 'never'")  # SQLite's own check accepts this
+    with opened(await record(path)) as reader:
+        assert [row.type for row in rows_of(read_timeline(reader))] == ["start", "error"]
+
+
+@pytest.mark.slow
+async def test_added_address_and_a_date_that_the_server_denies_are_stored(tmp_path: Path) -> None:
+    monitors: list[Monitor] = []
+    async with spec_server() as server, asyncio.TaskGroup() as tasks:
+        server.has_login = False
+        config = ClusterConfig("prod", parse_addresses(server.url), Credentials())
+        watching = tasks.create_task(
+            watch(config, tmp_path, lambda: time.time_ns() + 9 * DAY_S * NS, monitors.append, pytest.fail)
+        )
+        await until(lambda: monitors and monitors[0].state.members)
+        assert monitors[0].reconfigure(
+            ClusterConfig("prod", parse_addresses(f"{server.url},localhost:1"), Credentials())
+        )
+        await until(lambda: parse_key(["localhost:1"]).places < list_histories(tmp_path)[0].key.places)
+        await until(lambda: list_histories(tmp_path)[0].about.get("clock_differs"))
+        watching.cancel()
+
+
+@pytest.fixture
+def journals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The folder of the journals, for a user who has saved localhost:1 as "prod"."""
+    for variable in (CONFIG_HOME, DATA_HOME):
+        monkeypatch.setenv(variable, str(tmp_path))
+    SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
+    return journal_folder()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "intact", "damaged", "later_s", "is_read"),
+    [
+        ("localhost:1", "a", "b", 60, False),
+        ("localhost:1", "a", "b", -60, True),
+        ("localhost:1", "a", "b-damaged-20261229T101010", 60, True),
+        ("prod", "a", "b", 60, False),
+        ("prod", "profile-p", "b", 60, True),
+    ],
+)
+async def test_unidentified_journal_is_an_error_only_if_it_can_be_the_latest_history(
+    journals: Path,
+    capsys: pytest.CaptureFixture[str],
+    *,
+    name: str,
+    intact: str,
+    damaged: str,
+    later_s: int,
+    is_read: bool,
+) -> None:
+    path = await record(journals / f"{intact}.journal")
+    zero_page(other := shutil.copyfile(path, journals / f"{damaged}.journal"), "meta")
+    os.utime(other, (NOW_S + later_s, NOW_S + later_s))
+    if is_read:
+        assert history_of(name) == path
+        assert f"not read: {other} is damaged" in capsys.readouterr().err
+    else:
+        with pytest.raises(CommandError, match=re.escape(f"This may be the history of {name}: {other} is damaged")):
+            history_of(name)
+
+
+@pytest.mark.slow
+async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_of_another_cluster(
+    journals: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    zero_page(other := await record(journals / "other.journal", "localhost:2"), "chunk")
+    os.utime(other, (NOW_S + 60, NOW_S + 60))
+    open_journal(empty := journals / "empty.journal").close()
+    describe(empty, sources="localhost:1")
+    assert history_of("localhost:1") is None
+    assert capsys.readouterr().err == ""
+    older = await record(journals / "a.journal", end_s=NOW_S - DAY_S)
+    latest = await record(journals / "b.journal")
+    assert history_of("localhost:1", UTC) == latest
+    reading, skipped = capsys.readouterr().err.splitlines()
+    assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
+    assert "not read: another history until 2027-01-14" in skipped
+    assert skipped.endswith(str(older))
+
+
+@pytest.mark.slow
+async def test_new_history_takes_the_name_of_neither_a_damaged_one_nor_an_unknown_one(tmp_path: Path) -> None:
+    zero_page(default := await record(tmp_path / "a.journal", "other:1"), "chunk")
+    open_journal(tmp_path / "a_2.journal").close()
+    assert choose_history(parse_key(["localhost:1"]), default).path.stem == "a_3"
+
+
+@asynccontextmanager
+async def recording(config: ClusterConfig, folder: Path) -> AsyncIterator[Monitor]:
+    monitors: list[Monitor] = []
+    async with in_background(watch(config, folder, time.time_ns, monitors.append, pytest.fail), "watch"):
+        await until(lambda: monitors)
+        yield monitors[0]
+
+
+@pytest.mark.parametrize(("saved_id", "name"), [("", "prod"), ("p", "other name")])
+async def test_history_is_renamed_with_its_saved_cluster_but_not_if_opened_by_address(
+    tmp_path: Path, saved_id: str, name: str
+) -> None:
+    addresses = parse_addresses("localhost:1")
+    async with recording(ClusterConfig("prod", addresses, Credentials(), saved_id="p"), tmp_path):
+        pass
+    async with recording(ClusterConfig("other name", addresses, Credentials(), saved_id=saved_id), tmp_path):
+        pass
+    (history,) = list_histories(tmp_path)
+    assert history.about["cluster"] == name
+    assert history.key.owner == parse_key([], "p").owner
+
+
+async def test_recorder_does_not_continue_the_history_of_a_window(tmp_path: Path) -> None:
+    await record(tmp_path / "window.journal")
+    config = ClusterConfig("prod", parse_addresses("localhost:1"), Credentials(), saved_id="p", is_unattended=True)
+    async with recording(config, tmp_path) as monitor:
+        assert monitor.recording_path == journal_of(config, tmp_path)
+
+
+@pytest.mark.parametrize(("ahead_days", "differs"), [((9, 9), "yes"), ((9, 0), "")])
+async def test_date_is_in_doubt_only_if_no_server_agrees_with_it(
+    tmp_path: Path, ahead_days: tuple[int, int], differs: str
+) -> None:
+    async with recording(ClusterConfig("prod", parse_addresses("localhost:1"), Credentials()), tmp_path) as monitor:
+        driver = ReducerDriver()
+        driver.now_ns = monitor.now_ns()
+        for node, days in zip(NODES, ahead_days, strict=False):
+            driver.live(node)
+            driver.status(node)
+            driver.text(node, PING_FRAME, Kind.SENT)
+            driver.frame(node, "pong", None, timestamp=format_timestamp(driver.now_ns + days * DAY_S * NS))
+        monitor.apply(*driver.observations, tick(driver.now_ns))
+    assert list_histories(tmp_path)[0].about["clock_differs"] == differs
+
+
+async def test_damaged_history_that_is_opened_by_address_is_replaced_under_its_name(tmp_path: Path) -> None:
+    describe(path := await record(tmp_path / "profile-p.journal"), cluster="prod")
+    zero_page(path, "chunk")
+    async with recording(ClusterConfig("localhost:1", parse_addresses("localhost:1"), Credentials()), tmp_path):
+        pass
+    assert [history.about["cluster"] for history in list_histories(tmp_path)] == ["prod", "prod"]

@@ -1,0 +1,126 @@
+"""The typed filter: every filter has a text that means the same, and words are completed."""
+
+from contextlib import suppress
+from zoneinfo import ZoneInfo
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
+from helios_desktop.core.timeline.filter_syntax import FilterTextError, completions, filter_text, parse_filter
+from helios_protocol.message_types import PERIODIC_TYPES, types_of
+from helios_protocol.timestamps import NS
+from helios_protocol.topics import Topic
+
+TEXT = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
+NAMES = st.frozensets(TEXT, min_size=1, max_size=3)
+HIDDEN = st.frozensets(TEXT, max_size=3)
+TYPES = st.one_of(
+    NAMES, st.sampled_from(Topic).map(types_of), st.frozensets(st.sampled_from(sorted(EVENT_TYPES)), min_size=1)
+)
+TIMES = st.integers(0, 4_000_000_000 * 10**9)
+FILTERS = st.builds(
+    EventFilter,
+    types=st.none() | TYPES,
+    hidden_types=HIDDEN | TYPES,
+    text=st.one_of(TEXT, st.sampled_from(('node:"a b', "-type:x", "/a/", '"', "\\", "since:"))).map(
+        lambda text: " ".join(text.split())
+    ),
+    severities=st.none() | st.frozensets(st.sampled_from(Severity), min_size=1),
+    nodes=st.none() | NAMES,
+    hidden_nodes=HIDDEN,
+    observers=st.none() | NAMES,
+    hidden_observers=HIDDEN,
+    pattern=st.sampled_from(("", "a/b", r"\d+ ms$", r"a\/b", "node:x y", "[/]", " ")),
+    since_ns=st.none() | TIMES,
+    until_ns=st.none() | TIMES,
+)
+
+
+@pytest.mark.slow
+@given(FILTERS)
+def test_text_of_a_filter_means_the_same_filter(chosen: EventFilter) -> None:
+    read = parse_filter(filter_text(chosen))
+    # `\/` and `/` are the same expression.
+    assert replace(read, pattern="") == replace(chosen, pattern="")
+    assert read.pattern == chosen.pattern.replace(r"\/", "/")
+
+
+@given(TEXT)
+def test_any_text_is_a_filter_or_an_error(text: str) -> None:
+    with suppress(FilterTextError, PatternError):
+        assert isinstance(parse_filter(text), EventFilter)
+
+
+def test_text_reads_like_a_search() -> None:
+    chosen = parse_filter("node:node3 type:leader_change severity:critical topic:latency -source:node1 election")
+    assert chosen == EventFilter(
+        types=frozenset({"leader_change"}) | types_of(Topic.LATENCY),
+        text="election",
+        severities=frozenset({Severity.CRITICAL}),
+        nodes=frozenset({"node3"}),
+        hidden_observers=frozenset({"node1"}),
+    )
+    assert parse_filter(r"/took \d+ ms/").pattern == r"took \d+ ms"
+    assert parse_filter("-severity:info").severities == frozenset(Severity) - {Severity.INFO}
+    assert parse_filter("since:2026-12-23").since_ns == 1_797_984_000 * 10**9
+    assert filter_text(EventFilter(hidden_types=PERIODIC_TYPES)).startswith("-type:custom_metrics,")
+
+
+@pytest.mark.parametrize("text", ["severity:loud", "topic:weather", "since:soon", "/disk/ /full/"])
+def test_unknown_value_is_an_error_with_a_sentence(text: str) -> None:
+    with pytest.raises(FilterTextError, match=r"\.$"):
+        parse_filter(text)
+
+
+def test_keys_and_values_are_completed() -> None:
+    assert completions("no", {}) == ["node:"]
+    assert completions("election -so", {}) == ["election -source:"]
+    assert completions("node:", {"node": ["node1", "a b"]}) == ['node:"a b"', "node:node1"]
+    assert completions("type:pong,leader_c", {}) == ["type:pong,leader_change"]
+    assert completions("severity:crit", {}) == ["severity:critical"]
+    assert completions("", {}) == []
+    assert completions("2.4 s", {}) == []
+
+
+@pytest.mark.parametrize(
+    "time", ["0:00", "30m", "-30m", "2026-12-23", "2026-12-23 00:00", '"2026-12-23 00:00:00"', "2026-12-22T23:00Z"]
+)
+def test_time_is_read_and_written_in_the_shown_zone(time: str) -> None:
+    zone = ZoneInfo("Europe/Berlin")
+    midnight_ns = 1_797_980_400 * NS
+    event_filter = parse_filter(f"since:{time} disk", (midnight_ns - NS, midnight_ns + 1_800 * NS), zone)
+    assert event_filter == EventFilter(since_ns=midnight_ns, text="disk")
+    assert filter_text(event_filter, zone) == "since:2026-12-23 00:00:00 disk"
+
+
+@pytest.mark.parametrize(
+    "text", ["term>6", "term <= 6", "-term!=6", "a OR b", "NOT a", "term\uff1e6", "a && b", "node:a|b", "!a"]
+)
+def test_operator_gives_hint(text: str) -> None:
+    with pytest.raises(FilterTextError, match="Unsupported operator"):
+        parse_filter(text)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        '"term>6"',
+        '-"a != b"',
+        '"OR"',
+        "/a>b|c/",
+        "a -> b",
+        "a->b",
+        "a or b",
+        "ERROR",
+        "<nil>",
+        'error:"a > b"',
+        'node:"a|b"',
+    ],
+)
+def test_literal_is_not_operator(text: str) -> None:
+    event_filter = parse_filter(text)
+    assert parse_filter(filter_text(event_filter)) == event_filter

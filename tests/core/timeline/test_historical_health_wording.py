@@ -1,0 +1,234 @@
+"""Each headline and sentence about a past time. The rows decide, whatever health was recorded."""
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.health import Health, Reachability, Writes
+from helios_desktop.core.model.incident import Certainty, FindingSpan
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.timeline.historical_health import HistoricalHealth, doubts, historical_health
+from helios_desktop.core.timeline.row import Row, RowKind
+from tests.core.timeline.periods import fault, outage, period
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, three_live
+
+NOW = START_S + 60
+AROUND = NOW - 5, NOW + 5
+HEALTHY, UNKNOWN, SLOW = "The cluster was healthy", "The health was unknown", "Replication was slow on node2"
+LED = "node1 was leader."
+CALM = f"{LED} Writes worked, and the cluster could tolerate 1 failure."
+UNSEEN = "It is unknown whether writes worked."
+
+
+def cluster(writes: int = 1, silent: tuple[str, ...] = ()) -> ReducerDriver:
+    driver = three_live()
+    for beat in range(12):
+        driver.wait(5)
+        driver.beat(commit=100 + writes * beat, but=silent if beat > 2 else ())
+    driver.tick()
+    return driver
+
+
+def told(*rows: Row, driver: ReducerDriver | None = None, latest: ClusterState | None = None) -> HistoricalHealth:
+    return historical_health((driver or cluster()).state, NOW * NS, rows, latest or ClusterState())
+
+
+@pytest.mark.parametrize(
+    ("row", "level", "headline", "detail"),
+    [
+        (fault("stopped", "node2", NOW + 1, None), Health.HEALTHY, HEALTHY, CALM),
+        (fault("stopped", "node2", NOW - 9, NOW - 1), Health.HEALTHY, HEALTHY, CALM),
+        (fault("stopped", "node2", NOW, NOW + 9), Health.DEGRADED, "node2 was down", f"{LED} Writes worked."),
+        (fault("stopped", "node1", *AROUND), Health.DEGRADED, "node1 was down", "Writes worked."),
+        (fault("new_cause", "", *AROUND), Health.DEGRADED, "The cluster: new cause", CALM),
+        (fault("slow_replication", "node2", NOW - 30, NOW, detail="200 ms"), Health.DEGRADED, SLOW, CALM),
+        (
+            fault("slow_replication", "node2", NOW - 30, NOW - 15),
+            Health.UNKNOWN,
+            "The cluster had just recovered",
+            f"{SLOW} until a few seconds earlier. {CALM}",
+        ),
+        (fault("slow_replication", "node2", NOW - 30, NOW - 16), Health.HEALTHY, HEALTHY, CALM),
+        (period("latency_rise", *AROUND), Health.UNKNOWN, "Latency was high", f"latency_rise. {CALM}"),
+        (period("no_data", *AROUND), Health.UNKNOWN, "Nothing was reported", f"no_data. {UNSEEN}"),
+        (period("connection_lost", *AROUND), Health.HEALTHY, HEALTHY, f"connection_lost. {CALM}"),
+        (outage(NOW + 2, NOW + 9), Health.UNKNOWN, UNKNOWN, f"{LED} Writes may have paused."),
+        (outage(NOW + 3, NOW + 9), Health.HEALTHY, HEALTHY, CALM),
+        (outage(NOW - 9, NOW - 1, is_leaderless=True), Health.UNKNOWN, UNKNOWN, "Writes may have paused."),
+        (outage(NOW - 9, NOW - 2), Health.HEALTHY, HEALTHY, CALM),
+        (outage(NOW, NOW, is_leaderless=True), Health.UNKNOWN, UNKNOWN, "Writes may have paused."),
+    ],
+)
+def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: str) -> None:
+    health = told(row).health
+    assert health.level == level
+    assert health.headline == headline
+    assert plain_numbers(health.detail) == detail
+
+
+@pytest.mark.parametrize(
+    ("fields", "leader", "headline", "writes"),
+    [
+        ({"is_leaderless": True}, "There was no leader.", "Writes were stopped", Writes.STOPPED),
+        ({"is_leaderless": True, "had_leader": True}, LED, "Writes were stopped", Writes.STOPPED),
+        ({"is_refused": True}, LED, "Writes were refused", Writes.STOPPED),
+        ({"certainty": Certainty.PROBABLE}, LED, "Writes were probably stopped", Writes.UNKNOWN),
+        ({"certainty": Certainty.LOCAL}, LED, "The watched part of the cluster could not write", Writes.UNKNOWN),
+    ],
+)
+def test_outage_claims_only_what_is_proved(fields: dict[str, Any], leader: str, headline: str, writes: Writes) -> None:
+    health = told(outage(NOW - 9, NOW - 1), outage(*AROUND, **fields)).health
+    assert health.level == Health.CRITICAL
+    assert health.writes == writes
+    assert health.headline == headline
+    assert health.detail == f"{leader} {headline}."
+
+
+def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
+    stop = fault("stopped", "node3", NOW - 9, None)
+    slow = fault("slow_replication", "node2", *AROUND)
+    health, duration, incident = told(outage(*AROUND), slow, stop)
+    assert health.headline == "node3 was down"
+    assert duration == "for 1 s so far"
+    assert incident == stop.incident
+    assert health.level == Health.CRITICAL
+    assert health.detail == f"{SLOW}. {LED} Writes were stopped."
+    members = [(member.label, member.is_lost, member.is_stopped) for member in health.members.values()]
+    assert members == [("", False, False), ("Slow", False, False), ("Down", True, True)]
+    assert told(slow).duration == "for 10 s"
+
+
+def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
+    span = FindingSpan(
+        cause="partitioned", node="node2", is_lost=True, since_ns=0, until_ns=NOW * NS, found_ns=0, last_ns=0
+    )
+    stop = fault("stopped", "node3", *AROUND, is_probable=True, severity=Severity.NOTICE)
+    _leader, cut, stopped = told(fault("partitioned", "node2", *AROUND, spans=(span,)), stop).health.members.values()
+    assert cut.reachability == Reachability.PARTITIONED
+    assert cut.since_ns == AROUND[0] * NS
+    assert stopped.label == "Probably down"
+    assert stopped.is_lost is True
+    assert stopped.is_stopped is False
+
+
+def test_recorded_loss_without_a_row_is_neither_a_fault_nor_healthy() -> None:
+    health = told(driver=cluster(silent=("node3",))).health
+    assert health.headline == "No fault was seen"
+    assert health.is_partial is True
+    assert health.members["node3"].is_lost is False
+
+
+def test_idle_cluster_is_healthy_until_the_last_connection_is_lost() -> None:
+    driver = cluster(writes=0)
+    health = told(driver=driver).health
+    assert health.headline == HEALTHY
+    assert health.writes_text == "No write was seen."
+    for node in THREE:
+        assert told(period("connection_lost", *AROUND), driver=driver).health.headline != "Nothing was reported"
+        driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    assert told(period("connection_lost", *AROUND), driver=driver).health.headline == "Nothing was reported"
+
+
+@pytest.mark.parametrize(("until_ns", "leader"), [(NOW * NS, None), (NOW * NS + 1, "node1")])
+def test_leader_ends_with_its_lane(until_ns: int, leader: str | None) -> None:
+    span = LeadershipSpan(leader="node1", term=1, since_ns=0, until_ns=until_ns)
+    assert told(latest=ClusterState(now_ns=2 * until_ns, leaderships=(span,))).health.leader == leader
+
+
+def test_doubts_count_only_the_time_range() -> None:
+    lost = period("connection_lost", 10, 20)
+    rows = [period("no_data", 10, 30), period("monitor_suspended", 20, 40), lost, replace(lost, kind=RowKind.STEPS)]
+    rows += [period("latency_rise", 1, 5), period("latency_rise", 50, 55)]
+
+    def between(since_s: int, until_s: int) -> str:
+        return plain_numbers("; ".join(doubts(rows, EventFilter(since_ns=since_s * NS, until_ns=until_s * NS))))
+
+    assert plain_numbers("; ".join(doubts(rows))) == between(0, 60)
+    assert between(0, 60) == "No data for 30 s; A connection was down once, for 10 s; Latency rose sharply 2 times"
+    assert between(25, 26) == "No data for 1 s"
+    assert between(40, 50) == ""
+
+
+def lost_span(cause: str, node: str, since_s: int, until_s: int) -> FindingSpan:
+    return FindingSpan(
+        cause=cause, node=node, is_lost=True, since_ns=since_s * NS, until_ns=until_s * NS, found_ns=0, last_ns=0
+    )
+
+
+def loss(cause: str, node: str) -> Row:
+    return fault(cause, node, *AROUND, spans=(lost_span(cause, node, *AROUND),))
+
+
+@pytest.mark.parametrize(
+    ("span", "is_lost"),
+    [
+        (lost_span("partitioned", "a", 20, 30), True),
+        (lost_span("partitioned", "a", 5, 10), False),
+        (lost_span("partitioned", "a", 40, 50), False),
+        (lost_span("partitioned", "b", 20, 30), False),
+        (lost_span("stopped", "a", 25, 30), False),
+    ],
+)
+def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span: FindingSpan, is_lost: bool) -> None:
+    assert fault("partitioned", "a", 20, 30, spans=(span,)).is_loss is is_lost
+
+
+def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:
+    member = told(fault("slow_replication", "node2", *AROUND), loss("stopped", "node2")).health.members["node2"]
+    assert member.label == "Down"
+    assert member.is_lost is True
+
+
+@pytest.mark.parametrize(
+    ("cause", "text"), [("silent", "Not responding"), ("partitioned", "Partitioned"), ("frozen", "Unreachable")]
+)
+def test_cause_that_was_found_later_replaces_the_recorded_silence(cause: str, text: str) -> None:
+    health = told(loss(cause, "node3"), driver=cluster(silent=("node3",))).health
+    assert health.members["node3"].lost_text == text
+
+
+@pytest.mark.parametrize(
+    ("since_s", "text"), [(NOW + 1, "Writes may have paused."), (NOW - 1, "Writes were probably stopped.")]
+)
+def test_outage_that_still_lasts_is_in_the_past_tense(since_s: int, text: str) -> None:
+    row = outage(since_s, NOW + 9, certainty=Certainty.PROBABLE)
+    assert row.outage is not None
+    lasting = replace(row, outage=replace(row.outage, ended_ns=None), is_lasting=True)
+    assert told(lasting).health.writes_text == text
+
+
+def test_standing_condition_does_not_prolong_the_loss_of_its_member() -> None:
+    driver = cluster(silent=("node3",))
+    member = told(loss("duplicate_id", "node3"), driver=driver).health.members["node3"]
+    assert member.is_lost is False
+    assert bool(member.label) is True
+    assert told(fault("partitioned", "node3", *AROUND), driver=driver).health.members["node3"].is_lost
+
+
+def test_members_are_listed_as_unknown_long_after_the_last_status() -> None:
+    health = historical_health(cluster().state, (NOW + 3_600) * NS, [], ClusterState()).health
+    assert health.headline == UNKNOWN
+    assert health.detail == UNSEEN
+    assert [health.members[node].reachability for node in THREE] == [Reachability.UNKNOWN] * 3
+
+
+@pytest.mark.parametrize(
+    ("writes", "headline", "detail"),
+    [
+        (Writes.WORKING, "No fault was seen", CALM),
+        (Writes.UNKNOWN, UNKNOWN, f"{LED} {UNSEEN}"),
+    ],
+)
+def test_unknown_health_does_not_become_healthy_afterwards(writes: Writes, headline: str, detail: str) -> None:
+    state = cluster().state
+    observers = {"node1": ObserverState("node1")}
+    state = replace(state, health=replace(state.health, level=Health.UNKNOWN, writes=writes), observers=observers)
+    health = historical_health(state, NOW * NS, [], ClusterState()).health
+    assert health.level == Health.UNKNOWN
+    assert health.headline == headline
+    assert plain_numbers(health.detail) == detail

@@ -1,0 +1,264 @@
+"""The stories of real and simulated faults are true, in the right tense, and say nothing twice."""
+
+from datetime import UTC
+from functools import cache
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.headline import headline_since_ns
+from helios_desktop.core.cluster.reducer import apply_observation
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.model.health import Reachability
+from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
+from helios_protocol.timestamps import NS
+from tests.core.cluster.incidents.wording import check_wording
+from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.replays.lab.truth import Truth, gaps
+from tests.replays.simulation.faults import CAUSES
+from tests.replays.simulation.run import ALL_GATEWAYS, Run, Scenario
+from tests.support.incidents import incident_of
+from tests.tools.lab.catalogue import FAULTS
+
+
+@cache
+def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
+    """Return the last version of each incident, as a journal stores it, and the last state."""
+    run = read_run(RECORDINGS / f"{name}{SUFFIX}")
+    state = ClusterState()
+    found: dict[tuple[str, int], Incident] = {}
+    for observation in run.product:
+        state, events = apply_observation(state, observation)
+        found |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
+    return run.truth, msgspec.json.decode(msgspec.json.encode([*found.values()]), type=list[Incident]), state
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", FAULTS)
+def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
+    truth, incidents, state = lab_incidents(name)
+    descriptions = [describe_incident(incident, state, UTC) for incident in incidents]
+    for description in descriptions:
+        check_wording(description)
+        assert description.incident.is_planned or any(item.message for item in description.evidence), description.text
+        for mark in description.marks:
+            if mark.what.endswith(" became leader"):
+                at_s = (mark.at_ns - truth.zero_ns) / NS
+                assert any(mark.what.startswith(item.node) and abs(item.since - at_s) < 4 for item in truth.leaders)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", sorted(CAUSES))
+def test_description_of_a_simulated_fault_is_well_worded(kind: str) -> None:
+    run = Run(Scenario(kind, is_leader=True, duration_s=15), "ours")
+    run.run()
+    for incident in run.results[ALL_GATEWAYS].found:
+        check_wording(describe_incident(incident, run.monitors[ALL_GATEWAYS].state, UTC))
+
+
+@pytest.mark.parametrize("cause", RULES)
+@pytest.mark.parametrize("nodes", [("n1",), ("n1", "n2")])
+def test_each_rule_has_a_description(cause: str, nodes: tuple[str, ...]) -> None:
+    incident = incident_of(cause=cause, nodes=nodes, since_ns=NS, until_ns=9 * NS)
+    check_wording(describe_incident(incident, ClusterState(), UTC))
+
+
+def test_reported_stop_does_not_suggest_lost_machine() -> None:
+    clues = (Clue(kind="stopped:reported", node="n1"),)
+    incident = incident_of(cause="stopped", nodes=("n1",), since_ns=NS)
+    description = describe_incident(replace(incident.cut_off(9 * NS), clues=clues), ClusterState(), UTC)
+    assert description.why.endswith(" was not running, as its gateway reported.")
+    assert description.steps
+    assert not any("power loss" in step.why or "machine" in step.what for step in description.steps)
+
+
+def test_incident_that_is_over_needs_no_state() -> None:
+    _truth, (incident,), _state = lab_incidents("power-off-leader")
+    description = describe_incident(incident, ClusterState(), UTC)
+    assert description.title == "n1 was down"
+    assert description.why == "The process of the leader ended, or its machine went down."
+    assert description.impact.what.startswith("Possibly paused for up to 3.1")
+    assert [mark.what for mark in description.marks] == ["n1, the leader, was down.", "Writes may have paused."]
+    assert any(line.message and "has_restarted" in line.message.text for line in description.evidence)
+
+
+def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> None:
+    _truth, (incident,), state = lab_incidents("peer-certificate-wrong")
+    description = describe_incident(incident, state, UTC)
+    assert description.title == "n1 is probably stuck after a restart"
+    assert description.steps[0].what[:18] == "Read the log of n1"
+    description = describe_incident(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
+    assert description.title == "n1 was probably stuck after a restart"
+    assert description.duration.split() == ["for", "at", "least", "20", "s"]
+    assert description.period.endswith("Its end was not recorded.")
+
+
+def test_cause_that_follows_a_partition_has_its_own_time() -> None:
+    truth, (incident,), state = lab_incidents("force-new-cluster-in-partition")
+    description = describe_incident(incident, state, UTC)
+    assert next(mark.at_ns for mark in description.marks if mark.what.startswith("Split brain")) > truth.zero_ns
+    assert description.duration == ""
+
+
+def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
+    description = describe_incident(incident_of("stopped", ["n3"], NS, 3 * NS, is_past=True), ClusterState(), UTC)
+    assert description.duration.startswith("for up to ")
+
+
+def recorded_descriptions(name: str) -> list[IncidentDescription]:
+    """Return the stories as the window shows them in a recording: without what only the last state knows."""
+    _truth, incidents, state = lab_incidents(name)
+    return [describe_incident(incident, replace(state, open_incidents=()), UTC, state.now_ns) for incident in incidents]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", FAULTS)
+def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -> None:
+    truth = lab_incidents(name)[0]
+    for description in recorded_descriptions(name):
+        since_s, until_s = ((at_ns - truth.zero_ns) / NS for at_ns in description.span_ns)
+        if any(end - begin > 1.4 and since_s < end and begin < until_s for begin, end in gaps(truth)[:-1]):
+            assert "Writes continued." not in (description.impact.what, description.incident.writes_text)
+
+
+def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() -> None:
+    (disk,) = recorded_descriptions("killed-follower-and-slow-disk")
+    assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
+    assert disk.period.endswith("It seemed to be over when the recording stopped.")
+    assert disk.impact.what.startswith("Slow for at least 3")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "title", "impact"),
+    [
+        ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
+        ("quota-exceeded", "The cluster ran out of space", "Refused for 39 to"),
+        ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38 to"),
+        ("data-diverges", "Data differed on n1 (n1 10 revisions behind n2); before that, n1 was down", ""),
+        ("single-killed", "n1 was down", "Stopped for 38 to"),
+        ("certificates-expire", "No member had a valid certificate", "Unknown."),
+    ],
+)
+def test_title_and_impact(name: str, title: str, impact: str) -> None:
+    description = recorded_descriptions(name)[-1]
+    assert description.title == title
+    assert description.impact.what.startswith(impact)
+
+
+def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None:
+    (description,) = recorded_descriptions("mtu-black-hole")
+    assert description.incident.outage is not None
+    assert description.incident.outage.label == "no writes"
+    assert "no leader" not in description.impact.more
+
+
+def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
+    shrank = next(mark for mark in recorded_descriptions("force-new-cluster")[0].marks if "was forced" in mark.what)
+    assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns
+
+
+def lab_description(name: str) -> IncidentDescription:
+    _truth, (incident,), state = lab_incidents(name)
+    return describe_incident(incident, state, UTC)
+
+
+def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
+    description = lab_description("too-many-requests-on-a-busy-machine")
+    assert description.title == "n1 was overloaded"
+    assert len(description.incident.outages) == 1
+    assert "then slow or failing for at least" in description.impact.what
+    assert description.incident.writes_text == "Writes were slow or failed."
+    assert "Writes were possible again" not in description.text
+    assert description.incident.outage is not None
+    assert description.incident.outage.label == "writes stuck"
+    assert description.graphs == ("pending", "commit_rate")
+
+
+def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_out() -> None:
+    description = lab_description("slow-links")
+    assert "It may have begun earlier." in description.marks[0].more
+    assert description.duration.startswith("for at least")
+    assert "between the members" in description.steps[0].what
+    assert description.impact.what.startswith("Slow for")
+
+
+def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
+    description = lab_description("single-killed")
+    assert description.marks[0][1:] == ("n1, the leader, was down.", "Back at 04:03:16.")
+    assert "firewall" not in description.text
+
+
+@pytest.mark.slow
+def test_new_learner_is_called_a_learner() -> None:
+    assert "n4 added as a learner" in lab_description("learner-by-snapshot").why
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
+def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(name: str) -> None:
+    repair_s = next(mark.at for mark in lab_incidents(name)[0].marks if mark.phase == "repair")
+    (description,) = recorded_descriptions(name)
+    assert description.incident.slow_s < repair_s + 2
+    assert (description.incident.faults[0].until_ns or description.span_ns[1]) - description.span_ns[0] < (
+        repair_s + 2
+    ) * NS
+
+
+@pytest.mark.slow
+def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
+    (description,) = recorded_descriptions("crash-loop")
+    assert description.incident.main.detail == "7 restarts"
+    assert "restarted 7 times" in description.evidence[0].what
+
+
+@pytest.mark.slow
+def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
+    _truth, (killed,), state = lab_incidents("followers-cut")
+    description = describe_incident(killed, replace(state, open_incidents=()), UTC, state.now_ns)
+    assert description.impact.what == f"Stopped{state.outages[-1].for_text}."
+
+
+@pytest.mark.slow
+def test_timeline_of_a_replaced_member_has_each_change() -> None:
+    removed, added = recorded_descriptions("replace-member")[0].marks
+    assert removed.what == "n2 was removed."
+    assert added.what == "n2 was added."
+    assert added.at_ns - removed.at_ns == pytest.approx(15 * NS, abs=NS)
+
+
+def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
+    _truth, (incident,), state = lab_incidents("killed-follower-and-slow-disk")
+    stop = next(fault for fault in incident.faults if fault.cause == "stopped")
+    first = next(span for span in state.role_spans[stop.node] if span.since_ns > stop.since_ns)
+    assert first.reachability is Reachability.UNREACHABLE
+
+
+@pytest.mark.slow
+def test_member_that_is_killed_after_large_reads_has_one_description_with_both() -> None:
+    _truth, (incident,), state = lab_incidents("killed-after-large-reads")
+    description = describe_incident(incident, state, UTC)
+    assert description.title == "Large reads strained n2, then n2 was down"
+    assert description.duration == ""
+    assert [mark.what for mark in description.marks] == ["Large reads strained n2.", "n2 was down."]
+    assert "memory" in description.graphs
+    assert any("Find the client" in step.what for step in description.steps)
+
+
+@pytest.mark.slow
+def test_lasting_incident_has_one_duration_that_only_grows() -> None:
+    state = ClusterState()
+    seen = set()
+    for observation in read_run(RECORDINGS / f"paused-leader{SUFFIX}").product:
+        state, _events = apply_observation(state, observation)
+        for incident in state.open_incidents:
+            if state.health.headline.endswith("frozen") and incident.cause == "frozen":
+                seen.add(headline_since_ns(state, state.health))
+                so_far = f"({length_text(incident.main.since_ns, state.now_ns)} so far)"
+                assert seen == {incident.main.since_ns}
+                assert describe_incident(incident, state, UTC).duration == so_far
+    assert seen

@@ -1,0 +1,112 @@
+"""What the first instance of the app opens when another start asks for it."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+from PySide6.QtWidgets import QPlainTextEdit
+
+from helios_desktop.cli.source_options import ResolvedSource
+from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.demo.demo_cluster import DemoOptions
+from helios_desktop.qt.app.cluster_manager import ClusterManager
+from helios_desktop.qt.app.second_launch import open_forwarded_request
+from helios_desktop.qt.app.single_instance import OpenRequest
+from helios_desktop.qt.app.startup import StartOptions, _resolve_cluster
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.question_dialog import QuestionDialog
+from tests.support.qt.user import choose_action, click, opened
+from tests.support.waiting import until
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+async def program(program: ClusterManager) -> ClusterManager:
+    """Give a program with two saved clusters, without gateways. It has the password of one."""
+    saved_clusters = program.saved_clusters
+    saved_clusters.save(SavedCluster(id="a", name="a", addresses=("http://127.0.0.1:9",), username="ops"))
+    saved_clusters.save(SavedCluster(id="b", name="b", addresses=("http://127.0.0.1:10",), username="ops"))
+    await program.secrets.set("a", "password", "pw")
+    return program
+
+
+def request_for(name: str) -> OpenRequest:
+    return OpenRequest(SourceOptions(name=name))
+
+
+async def test_a_requested_cluster_is_shown_once(host: WindowHost, program: ClusterManager) -> None:
+    for _start in range(2):
+        await open_forwarded_request(request_for("a"), program, host)
+        assert host.window.windowTitle() == "a · Helios"
+        assert len(program.fleet.opened) == 1
+
+
+async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: WindowHost, program: ClusterManager) -> None:
+    await open_forwarded_request(request_for("a"), program, host)
+    await program.secrets.set("b", "password", "pw")
+    await open_forwarded_request(request_for("b"), program, host)
+    assert host.window.windowTitle() == "b · Helios"
+    assert [opened.config.name for opened in program.fleet.opened] == ["a", "b"]
+
+
+async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: ClusterManager) -> None:
+    await open_forwarded_request(request_for("b"), program, host)
+    dialog = await opened(host.window, ConnectDialog)
+    dialog.reject()
+    assert not program.fleet.opened
+
+
+@pytest.mark.parametrize("link", ["", "helios://127.0.0.1:10"])
+async def test_request_is_not_lost_to_an_open_dialog(host: WindowHost, program: ClusterManager, link: str) -> None:
+    def shown() -> list[ConnectDialog]:
+        return [dialog for dialog in host.window.findChildren(ConnectDialog) if dialog.isVisible()]
+
+    choose_action(host.window.commands["cluster.connect"])
+    await until(lambda: bool(shown()))
+    (first,) = shown()
+    await open_forwarded_request(OpenRequest(link=link) if link else request_for("b"), program, host)
+    if link:  # a web page must not discard what the user has typed
+        assert shown() == [first]
+        first.reject()
+    await until(lambda: shown() not in ([], [first]))
+    assert any("127.0.0.1:10" in field.toPlainText() for field in shown()[0].findChildren(QPlainTextEdit))
+
+
+async def test_an_unknown_name_is_reported_in_the_window(host: WindowHost, program: ClusterManager) -> None:
+    await open_forwarded_request(request_for("nonsense"), program, host)
+    assert "“nonsense”" in host.window.panels.banner.text
+
+
+async def test_a_missing_recording_is_reported_in_the_window(host: WindowHost, program: ClusterManager) -> None:
+    await open_forwarded_request(OpenRequest(recording=Path("/nowhere/a.helios")), program, host)
+    assert str(Path("/nowhere/a.helios")) in host.window.panels.banner.text
+
+
+def test_a_request_has_no_secrets_and_absolute_paths(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.chdir(tmp_path)
+    source = SourceOptions(name="prod", username="ops", password_file=Path("pw.txt"), ca_file=Path("ca.pem"))
+    request = OpenRequest.decode(OpenRequest(source, recording=Path("a.helios")).encode())
+    assert request.source == SourceOptions(name="prod", username="ops", ca_file=tmp_path / "ca.pem")
+    assert request.recording == tmp_path / "a.helios"
+
+
+def test_a_request_is_decoded_unchanged() -> None:
+    request = OpenRequest(
+        SourceOptions(ca_file=Path("/ca.pem")), DemoOptions(seed=4), Path("/a.helios"), "helios://a:1"
+    )
+    assert OpenRequest.decode(request.encode()) == request
+
+
+async def test_missing_password_of_the_first_start_is_asked_in_the_window(
+    host: WindowHost, program: ClusterManager
+) -> None:
+    source = ResolvedSource(SourceOptions(name="b"))
+    resolving = asyncio.create_task(_resolve_cluster(StartOptions(request_for("b"), source.resolve, None, None), host))
+    dialog = await opened(host.window, QuestionDialog)
+    dialog.secret.setText("typed")
+    click(dialog.accept_button)
+    await host.connect(await resolving)
+    assert [cluster.config.credentials.password for cluster in program.fleet.opened] == ["typed"]

@@ -1,0 +1,283 @@
+"""Saving a recording or a report, completely or in part, with progress and Cancel."""
+
+import asyncio
+import itertools
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QEvent, QSettings, Qt, QUrl
+from PySide6.QtGui import QDesktopServices
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication, QFileDialog
+from shiboken6 import isValid
+
+from helios_desktop.core.journal.files import CancelledError
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.core.system.atomic_file import ExportCancelled
+from helios_desktop.core.system.threads import is_cancelled
+from helios_desktop.qt.clusters.start_page_rows import recent_recordings
+from helios_desktop.qt.playback.save_dialog import SaveDialog, time_span_options
+from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.support.fakes import NS, FakeCluster, show
+from tests.support.qt.graphs import drawn
+from tests.support.qt.user import answer, choose_action, click, opened, press
+from tests.support.waiting import until
+
+
+def chosen_in(dialog: SaveDialog) -> str:
+    return next(button.text() for button in dialog.spans.buttons() if button.isChecked())
+
+
+def dialog_of(window: MainWindow) -> SaveDialog:
+    return next(dialog for dialog in window.findChildren(SaveDialog) if dialog.isVisible())
+
+
+def start_writing(window: MainWindow, command: str, path: Path) -> SaveDialog:
+    choose_action(window.commands[command])
+    dialog = dialog_of(window)
+    dialog.path.setText(str(path))
+    dialog.start()
+    return dialog
+
+
+@pytest.mark.slow
+async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
+    window: MainWindow, settings: QSettings, fake: FakeCluster, tmp_path: Path
+) -> None:
+    press(window, "Ctrl+S")
+    dialog = dialog_of(window)
+    assert chosen_in(dialog) == "Last 30 minutes"
+    assert dialog.path.text().endswith(".helios")
+    target = tmp_path / "saved.helios"
+    dialog.path.setText(str(target))
+    click(dialog.save_button)
+    assert dialog.is_writing
+    await until(lambda: window.panels.banner.text.startswith("Saved "))
+    assert not window.panels.banner.open_file.isVisible()
+    assert [recording.path for recording in recent_recordings(settings)] == [target]
+    replay = await open_replay(target, fake.monitor.config)
+    window.view.navigator.open_file(replay)
+    assert "[DEMO RECORDING]" in window.windowTitle()
+
+
+@pytest.mark.slow
+async def test_opening_begins_in_the_folder_for_saving(window: MainWindow, tmp_path: Path) -> None:
+    async def folder_to_open() -> Path:
+        choose_action(window.commands["recording.open"])
+        picker = await opened(window, QFileDialog)
+        folder = Path(picker.directory().absolutePath())
+        picker.reject()
+        await until(lambda: not window.playback_controller._is_opening)
+        return folder
+
+    first = await folder_to_open()
+    choose_action(window.commands["recording.save"])
+    assert Path(dialog_of(window).path.text()).parent == first
+    dialog_of(window).reject()
+    (other := tmp_path / "other").mkdir()
+    start_writing(window, "recording.save", other / "saved.helios")
+    await until(lambda: window.panels.banner.text.startswith("Saved "))
+    assert await folder_to_open() == other
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["recording.save", "recording.report"])
+async def test_range_of_the_graphs_is_offered(window: MainWindow, command: str) -> None:
+    choose_action(window.commands[command])
+    assert any("of the graphs" in button.text() for button in dialog_of(window).spans.buttons())
+
+
+@pytest.mark.slow
+async def test_selected_range_is_the_default(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
+    window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
+    selected = drawn(window.panels.charts).visible_ns()
+    choose_action(window.commands["recording.save"])
+    dialog = dialog_of(window)
+    assert chosen_in(dialog) == "Selected range"
+    dialog.path.setText(str(tmp_path / "part.helios"))
+    dialog.start()
+    await until(lambda: not dialog.is_writing)
+    with JournalReader(tmp_path / "part.helios") as part, JournalReader(tmp_path / "demo.journal") as whole:
+        extent = part.extent()
+        all_there_is = whole.extent()
+    assert extent.first_ns is not None
+    assert extent.last_ns is not None
+    assert selected[0] <= extent.first_ns <= extent.last_ns < selected[1]
+    assert 0 < extent.observations < all_there_is.observations
+
+
+@pytest.mark.slow
+async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path) -> None:
+    start_writing(window, "recording.report", tmp_path / "report.html")
+    await until(lambda: window.panels.banner.text.startswith("Report saved"))
+    assert (tmp_path / "report.html").read_bytes().lower().startswith(b"<!doctype html>")
+    assert not any(child.isVisible() for child in window.findChildren(SaveDialog))
+    click(window.panels.banner.dismiss)
+    assert "Report saved" not in window.panels.banner.text
+
+
+@pytest.mark.slow
+async def test_cancel_stops_saving_and_leaves_no_file(
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+
+    def slow_save(*_args: object, **_more: object) -> None:
+        while not is_cancelled.get()():
+            pass
+        raise CancelledError
+
+    monkeypatch.setattr("helios_desktop.qt.playback.save_dialog.save", slow_save)
+    dialog = start_writing(window, "recording.save", tmp_path / "x.helios")
+    await asyncio.sleep(0)
+    assert not dialog.save_button.isEnabled()
+    assert dialog.progress.isVisible()
+    QTest.keyClick(dialog, Qt.Key.Key_Escape)
+    assert dialog.isVisible()
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text() == "Cancelled; no file was written."
+    click(dialog.cancel)
+    assert not any(child.isVisible() for child in window.findChildren(SaveDialog))
+
+
+@pytest.mark.slow
+async def test_a_window_that_closes_ends_its_export_first(
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ended: list[Path] = []
+
+    def slow_export(path: Path, *_more: object, progress: Callable[[float], None]) -> int:
+        while not is_cancelled.get()():
+            progress(0.5)
+        ended.append(path)
+        raise ExportCancelled
+
+    monkeypatch.setattr("helios_desktop.qt.timeline.export_dialog.write_export", slow_export)
+    dialog = window.panels.timeline.open_export()
+    assert dialog is not None
+    dialog.path.setText(str(tmp_path / "x.jsonl"))
+    dialog.start()
+    await until(lambda: dialog.progress.value() > 0)
+    window.close()
+    await window.shut_down()
+    assert ended == [tmp_path / "x.jsonl"]
+
+
+@pytest.mark.slow
+async def test_journal_cannot_be_overwritten(window: MainWindow, fake: FakeCluster) -> None:
+    choose_action(window.commands["recording.save"])
+    dialog = dialog_of(window)
+    dialog.path.setText(str(fake.monitor.recording_path))
+    assert dialog.message.text() == "This file already exists."
+    dialog.start()
+    answer(dialog, "Replace")
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text() == "This is the open recording. Choose another name."
+    dialog.path.setText("")
+    dialog.start()
+    assert dialog.message.text() == "Enter a file name."
+    dialog.reject()
+
+
+@pytest.mark.slow
+async def test_saving_needs_a_recording(window: MainWindow) -> None:
+    show(window.view, FakeCluster().monitor)
+    assert not any(window.commands[name].isEnabled() for name in ("recording.save", "recording.report", "notes.list"))
+    next(action for action in window.commands if action.id == "recording.save").run()
+    assert "Nothing to save" in window.panels.banner.text
+
+
+def test_time_ranges_show_their_end() -> None:
+    now_ns = 1_700_000_000 * NS
+    plain = time_span_options(now_ns, None, None, TimeStyle.UTC)
+    assert [choice.text for choice in plain] == [
+        "Last 5 minutes",
+        "Last 30 minutes",
+        "Everything recorded",
+    ]
+    assert plain[0].span == (now_ns - 300 * NS, now_ns + 1)
+    assert plain[0].detail == "until 2023-11-14 22:13:20 UTC"
+    view = (now_ns - 60 * NS, now_ns)
+    chosen = (now_ns - 30 * NS, now_ns - 10 * NS)
+    more = time_span_options(now_ns, chosen, view, TimeStyle.RELATIVE)
+    assert [choice.span for choice in more if choice.is_default] == [chosen]
+    assert view in [choice.span for choice in more]
+
+
+@pytest.mark.slow
+async def test_report_is_about_the_shown_incident_and_can_be_opened(
+    window: MainWindow, fake: FakeCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened: list[QUrl] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
+    *_earlier, incident = (event.body for event in fake.monitor.log.events(0) if isinstance(event.body, Incident))
+    window.view.navigator.open_incident(incident)
+    await until(lambda: window.view.description is not None)
+    choose_action(window.commands["recording.report"])
+    dialog = dialog_of(window)
+    assert chosen_in(dialog) == "Around this incident"
+    dialog.path.setText(str(tmp_path / "report.html"))
+    dialog.start()
+    banner = window.panels.banner
+    await until(banner.open_file.isVisible)
+    assert "<h1>node1 was not responding" in (tmp_path / "report.html").read_text("utf-8")
+    click(banner.open_file)
+    assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
+    assert banner.text.startswith("Cannot open ")
+    export = window.findChildren(TimelinePanel)[0].open_export()
+    assert export is not None
+    assert export.scopes[0].text().startswith("The timeline")
+    export.reject()
+
+
+@pytest.mark.slow
+async def test_report_shows_its_progress_and_can_be_cancelled(
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
+    dialog = start_writing(window, "recording.report", tmp_path / "endless.html")
+    await until(lambda: dialog.progress.maximum() / 2 < dialog.progress.value() < dialog.progress.maximum())
+    click(dialog.cancel)
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text() == "Cancelled; no file was written."
+    assert not (tmp_path / "endless.html").exists()
+
+
+@pytest.mark.slow
+async def test_dialog_that_writes_does_not_cancel_a_logout(
+    window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
+    dialog = start_writing(window, "recording.report", tmp_path / "endless.html")
+    assert dialog.close()
+    QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    assert isValid(dialog)
+    await until(lambda: not dialog.is_writing)
+    QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    assert not isValid(dialog)
+    assert not (tmp_path / "endless.html").exists()
+
+
+@pytest.mark.slow
+async def test_report_proposes_the_last_incident(window: MainWindow) -> None:
+    await until(lambda: bool(window.view.periods))
+    choose_action(window.commands["recording.report"])
+    assert chosen_in(dialog_of(window)) == "Around the last incident"
+
+
+@pytest.mark.slow
+async def test_range_around_an_incident_does_not_end_in_the_future(window: MainWindow, fake: FakeCluster) -> None:
+    view = window.view
+    *_earlier, incident = (event.body for event in fake.monitor.log.events(0) if isinstance(event.body, Incident))
+    view.navigator.open_incident(incident)
+    await until(lambda: view.description is not None)
+    assert view.description is not None
+    assert view.description.range_ns[1] > view.end_ns + NS
+
+    choose_action(window.commands["recording.report"])
+    detail = dialog_of(window).spans.buttons()[0].accessibleDescription()
+    assert f"to {date_time_text(view.end_ns, TimeStyle.UTC)}" in detail

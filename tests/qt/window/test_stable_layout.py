@@ -1,0 +1,223 @@
+"""The layout never depends on the state, trouble has a colour, and a plain server's latency is clear."""
+
+from collections.abc import Callable, Collection, Iterator
+
+import pytest
+from PySide6.QtCore import QPoint
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.qt.style import dimensions
+from helios_desktop.qt.widgets.painting import measure_text
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.wording.connection_text import shown_level
+from helios_protocol.timestamps import NS
+from tests.support.fakes import FakeCluster, show
+from tests.support.qt import user
+from tests.support.qt.graphs import drawn
+from tests.support.recordings import go_on
+from tests.support.waiting import until
+
+POINTS_14 = 14 * 96 / 72 / 13
+
+
+class PlainCluster:
+    """Five nodes that send only the guide's messages, with the latency as totals since the start."""
+
+    def __init__(self, watched: int = 5) -> None:
+        self.fake = FakeCluster()
+        self.nodes = [f"node{number}" for number in range(1, 6)]
+        self.watched = self.nodes[:watched]
+        self.count = 1_000
+        self.sum_ms = 3_000.0
+        self.writes_per_period = 100
+        for node in self.watched:
+            self.fake.phase(node, Phase.LIVE)
+
+    def run(self, seconds: int, mean_ms: float = 3, silent: Collection[str] = (), error: str = "") -> None:
+        """Let time pass. The `silent` nodes send nothing, or only the `error`."""
+        for _period in range(seconds // 5):
+            self.count, self.sum_ms = self.count + self.writes_per_period, self.sum_ms + 100 * mean_ms + self.count % 7
+            for node in self.watched:
+                role = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "leader": "node1"}
+                figures = {"term": 4, "commit_index": self.count, "last_applied": self.count, "peers": self.nodes}
+                if node not in silent:
+                    self.fake.frame(node, "status", role | figures)
+                elif error:
+                    self.fake.frame(node, "error", {"error": error})
+            mean = {"count": self.count, "avg_value_ms": self.sum_ms / self.count}
+            if "node1" not in silent:
+                stats = mean | {"min_value_ms": 0.5, "max_value_ms": 750}
+                self.fake.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+            go_on(self.fake, 5, nodes=())
+
+
+async def settle(window: MainWindow) -> None:
+    for _level in range(3):
+        window.throttle.refresh()
+        await until(lambda: not window.panels.timeline.is_loading)
+        drawn(window.panels.charts)
+        QApplication.sendPostedEvents()
+
+
+def heights(window: MainWindow) -> list[tuple[float, float]]:
+    panels = window.panels
+    parts = (panels.header, *panels.nodes.cards.values(), panels.charts, panels.timeline)
+    plots = [(placed.area.top(), placed.area.height()) for placed in panels.charts.drawn]
+    return [*plots, *((part.mapTo(window, QPoint()).y(), part.height()) for part in parts)]
+
+
+@pytest.fixture(params=[1, POINTS_14])
+def least_px(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[int]:
+    monkeypatch.setattr(dimensions, "text_scale", lambda: request.param)
+    measure_text.cache_clear()
+    yield 180 if request.param == 1 else 120
+    measure_text.cache_clear()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [(1_366, 700), (1_280, 800), (2_560, 1_440)])
+async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size: tuple[int, int]) -> None:
+    cluster = PlainCluster()
+    panels = window.panels
+    cluster.run(40)
+    window.resize(*size)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    before = heights(window)
+    assert before[0][1] >= least_px
+    assert len({card.y() for card in panels.nodes.cards.values()}) == 1
+    assert min(panels.splitter.handle(1).size().width(), panels.splitter.handle(1).size().height()) <= 5
+    steps: tuple[Callable[[], None], ...] = (
+        lambda: cluster.run(30, silent={"node2"}),
+        lambda: user.click(panels.header.why),
+        lambda: user.click(panels.header.pause),
+        lambda: user.click(panels.nodes.cards["node3"]),
+        lambda: user.click(panels.charts, panels.charts.drawn[0].area.center().toPoint()),
+        lambda: user.press(window, "Esc"),
+    )
+    for step in steps:
+        step()
+        await settle(window)
+        assert heights(window) == before
+
+
+@pytest.mark.slow
+async def test_totals_are_drawn_as_their_mean_in_the_colour_of_the_node(window: MainWindow) -> None:
+    cluster = PlainCluster()
+    cluster.run(60)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    placed = window.panels.charts.drawn[0]
+    pens = {shown.line.name: placed.pen_of(shown.line) for shown in placed.graph.lines}
+    own = placed.style.colour_of("node1").name()
+    assert {name: (colour.name(), stroke.name) for name, (colour, stroke) in pens.items()} == {
+        "mean": (own, "SolidLine"),
+        "avg since start": (own, "DashLine"),
+    }
+    assert placed.graph.axis.top < 10
+    assert placed.graph.current["max since start"] == 750
+    assert [row.line.name for row in placed.graph.legend_rows(None) if row.peak] == ["mean", "avg since start"]
+    window.panels.charts.choose_latency("append_entries", "max")
+    await settle(window)
+    assert [row.peak for row in placed.graph.legend_rows(None)] == [750]
+
+
+@pytest.mark.slow
+async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindow) -> None:
+    cluster = PlainCluster(watched=1)
+    header = window.panels.header
+    cluster.run(50)
+    cluster.run(120, mean_ms=200)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    graph = window.panels.charts.graphs[0]
+    usual = graph.definition.usual_text(graph.legend_rows(None)[0].usual or 0)
+    assert header.heading.warning.isVisible()
+    assert header.headline.warning.endswith(f"(usually {usual}).")
+    assert header.property("health") == "healthy"
+    cluster.run(10)
+    await settle(window)
+    assert not header.heading.warning.isVisible()
+
+
+@pytest.mark.slow
+async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(window: MainWindow) -> None:
+    cluster = PlainCluster()
+    header = window.panels.header
+    cluster.run(20)
+    cluster.fake.frame("node2", "error", {"error": "disk full"})
+    show(window.view, cluster.fake.monitor)
+    for seconds, failing, warning in (
+        (55, (), "node2 reported an error: disk full."),
+        (10, (), ""),
+        (5, ("node3",), "node3 reported an error: no status."),
+        (15, ("node3",), ""),  # the headline names the node, and its card has the error
+        (5, (), ""),
+    ):
+        cluster.run(seconds, silent=failing, error="no status")
+        await settle(window)
+        assert header.headline.warning == warning
+        assert (window.panels.nodes.cards["node3"].card.cause == "no status") is bool(failing)
+
+
+@pytest.mark.slow
+async def test_cluster_that_is_not_connected_is_amber(window: MainWindow) -> None:
+    cluster = PlainCluster(watched=1)
+    header = window.panels.header
+    cluster.run(20)
+    cluster.fake.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(15, silent={"node1"})
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    assert header.headline.text == "Lost the connection to node1"
+    assert header.property("health") == "degraded"
+
+
+@pytest.mark.slow
+async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(window: MainWindow) -> None:
+    cluster = PlainCluster()
+    charts = window.panels.charts
+    for silent in ((), ("node2",), (), ("node3",), ("node3", "node4")):
+        cluster.run(30, silent=silent)
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    window.resize(1_366, 700)
+    await settle(window)
+    _leaders, faults = charts.lanes.shown
+    first, *others = (box.part for box in faults.boxes["lost"])
+    assert first.text == "node2 not responding"
+    assert [part.word for part in others] == ["node3", "node3, node4"]
+    assert (first.until_ns - first.since_ns) / NS == pytest.approx(35, abs=2)
+    for at_ns, words in ((first.since_ns + 10 * NS, "node2 was not responding"), (first.since_ns - 10 * NS, "")):
+        user.point(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
+        assert words in charts.toolTip() if words else not charts.toolTip()
+
+
+@pytest.mark.slow
+async def test_click_in_a_fault_does_not_snap_to_a_sample_before_it(window: MainWindow) -> None:
+    cluster = PlainCluster()
+    charts = window.panels.charts
+    cluster.run(30)
+    cluster.run(25, silent={"node1"})
+    show(window.view, cluster.fake.monitor)
+    await settle(window)
+    at_ns = charts.drawn[0].style.faults[0].since_ns + 3 * NS
+    user.click(
+        charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), round(charts.drawn[0].area.center().y()))
+    )
+    assert window.view.navigator.selected_ns == pytest.approx(at_ns, abs=NS // 5)
+
+
+@pytest.mark.parametrize(("dead", "level"), [(3, Health.CRITICAL), (0, Health.DEGRADED)])
+def test_red_stays_red_when_the_last_node_is_lost(dead: int, level: Health) -> None:
+    cluster = PlainCluster()
+    cluster.run(30)
+    for lost in (cluster.nodes[:dead], cluster.nodes):
+        for node in lost:
+            cluster.fake.phase(node, Phase.BACKOFF, Cause.REFUSED)
+        cluster.writes_per_period = 0 if lost else 100
+        cluster.run(40, silent=lost)
+    state = cluster.fake.monitor.state
+    assert shown_level(state, state.health) is level

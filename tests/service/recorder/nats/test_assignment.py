@@ -1,0 +1,49 @@
+"""Recorders that each decide for themselves divide a cluster, from any start and in any order."""
+
+from collections import Counter
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.service.recorder.nats.assignment import Presence, WatchQuality, should_watch, watchers
+
+BEST = WatchQuality(has_data=True, is_warm=True)
+_watched = st.dictionaries(st.just("orders"), st.builds(WatchQuality, st.booleans(), st.booleans()))
+_presences = st.builds(Presence, st.sampled_from(["old", "new"]), _watched) | st.just(Presence("without it", {}))
+fleets = st.dictionaries(st.text("abcdef", min_size=1, max_size=3), _presences, min_size=1, max_size=8)
+
+
+def configured(live: dict[str, Presence]) -> list[str]:
+    return [name for name, presence in live.items() if presence.configuration != "without it"]
+
+
+@given(fleets)
+def test_simultaneous_decisions_leave_two_watchers_and_lose_no_knowledge(live: dict[str, Presence]) -> None:
+    willing = {name for name in configured(live) if should_watch(name, "orders", live)}
+    assert len(willing) >= min(2, len(configured(live)))
+    assert willing >= set(watchers("orders", live)[:2])
+
+
+@given(fleets)
+def test_division_settles_on_the_same_two_whatever_the_start(live: dict[str, Presence]) -> None:
+    fresh = dict.fromkeys(configured(live), Presence("new", {}))
+    for name in configured(live) * 2:
+        live[name] = Presence(live[name].configuration, {"orders": BEST} if should_watch(name, "orders", live) else {})
+    assert set(watchers("orders", live)) == {name for name in fresh if should_watch(name, "orders", fresh)}
+
+
+@given(fleets)
+def test_all_agree_on_the_lease_and_its_holder_gets_data_if_any_does(live: dict[str, Presence]) -> None:
+    order = watchers("orders", live)
+    assert order == watchers("orders", dict(reversed(live.items())))
+    has_data = [live[name].watched["orders"].has_data for name in order]
+    assert any(has_data[:1]) == any(has_data)
+
+
+def test_shares_are_even_and_only_a_new_recorder_gains_clusters() -> None:
+    def shares(names: str) -> set[tuple[str, int]]:
+        live = dict.fromkeys(names, Presence("same", {}))
+        return {(name, number) for name in names for number in range(1000) if should_watch(name, f"c{number}", live)}
+
+    assert all(450 < count < 550 for count in Counter(name for name, _number in shares("abcd")).values())
+    assert {name for name, _number in shares("abcde") - shares("abcd")} == {"e"}

@@ -1,0 +1,263 @@
+"""Plays messages of a cluster one by one, for the tests of the fold."""
+
+import json
+import math
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Any
+
+from helios_desktop.core.cluster.history.sampling import add_samples
+from helios_desktop.core.cluster.history.series_store import SeriesStore
+from helios_desktop.core.cluster.reducer import apply_observation
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_protocol.endpoints import RestCall
+
+NS = 1_000_000_000
+START_S = 1_800_000_000
+THREE = ("node1", "node2", "node3")
+STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
+"""What a gateway sends instead of a status while its node is stopped."""
+
+
+def peer(peer_id: str, *, reachable: bool = True, errors: int = 0, p50: float = 1.0) -> dict[str, Any]:
+    """Return the part of a `latency` message about one peer."""
+    return {
+        "peer_id": peer_id,
+        "reachable": reachable,
+        "consecutive_errors": errors,
+        "append_entries": {
+            "count": 10,
+            "avg_value_ms": p50,
+            "min_value_ms": p50,
+            "max_value_ms": p50,
+            "p50_value_ms": p50,
+        },
+    }
+
+
+def latency(*peers: dict[str, Any]) -> dict[str, Any]:
+    """Return the data of a `latency` message from our own gateway."""
+    return {"aggregated": {}, "peers": {reported["peer_id"]: reported for reported in peers}}
+
+
+def real_data(node: str, state: str, term: int, commit: int, members: tuple[str, ...]) -> dict[str, Any]:
+    """Return the data of a Go gateway's status, without its optional parts."""
+    is_leader = state == "Leader"
+    return {
+        "node": {"id": node, "state": state, "term": term},
+        "leader": {"id": node if is_leader else "", "address": "", "is_leader": is_leader},
+        "indices": {"last_log": commit, "last_log_term": term, "commit_index": commit, "applied_index": commit},
+        "peers": [{"id": member, "address": f"{member}:7000"} for member in members if member != node],
+    }
+
+
+def keep(events: list[Event], reported: Iterable[Event]) -> None:
+    """Append events. An event that completes an earlier one replaces it."""
+    for event in reported:
+        place = len(events)
+        if event.completes is not None:
+            place = next((at for at in range(place - 1, -1, -1) if events[at] is event.completes), place)
+        events[place : place + 1] = [event]
+
+
+class ReducerDriver:
+    """Folds observations. The time passes only in `wait`. Each call returns the events that it caused.
+
+    live: the gateways that are connected from the start
+    """
+
+    def __init__(self, *live: str) -> None:
+        self.state = ClusterState()
+        self.series = SeriesStore()
+        self.events: list[Event] = []
+        self.observations: list[Observation] = []
+        self.now_ns = START_S * NS
+        self.epochs: dict[str, int] = {}
+        self.live(*live)
+
+    def see(self, observation: Observation) -> tuple[Event, ...]:
+        """Fold one observation, and add its samples to the series."""
+        before = self.state
+        self.state, events = apply_observation(before, observation)
+        add_samples(self.series, before, self.state, observation)
+        self.observations.append(observation)
+        keep(self.events, events)
+        return events
+
+    def wait(self, seconds: float) -> tuple[Event, ...]:
+        """Let time pass, with a tick per second."""
+        until_ns = self.now_ns + int(seconds * NS)
+        events: tuple[Event, ...] = ()
+        while self.now_ns + NS <= until_ns:
+            self.now_ns += NS
+            events += self.see(tick(self.now_ns))
+        self.now_ns = until_ns
+        return events
+
+    def tick(self) -> tuple[Event, ...]:
+        """Fold a tick now, so that the view is up to date."""
+        return self.see(tick(self.now_ns))
+
+    def live(self, *observers: str) -> tuple[Event, ...]:
+        """Open the next connection to each gateway."""
+        events: tuple[Event, ...] = ()
+        for observer in observers:
+            self.epochs[observer] = self.epochs.get(observer, 0) + 1
+            events += self.phase(observer, Phase.SYNCING)
+            events += self.phase(observer, Phase.LIVE)
+        return events
+
+    def phase(self, observer: str, phase: Phase, cause: Cause = Cause.NONE, attempt: int = 0) -> tuple[Event, ...]:
+        """Enter a phase."""
+        change = ConnectionChange(phase, cause, attempt=attempt)
+        return self.see(connection_observation(observer, self.epochs.get(observer, 0), self.now_ns, change))
+
+    def text(self, observer: str, text: str, kind: Kind = Kind.FRAME, source: str = "") -> tuple[Event, ...]:
+        """Receive a text that may not be a valid message."""
+        epoch = self.epochs.get(observer, 0)
+        return self.see(Observation(observer, epoch, self.now_ns, kind, text, source))
+
+    def frame(self, observer: str, message_type: str, data: Any, **envelope: Any) -> tuple[Event, ...]:
+        """Receive a message."""
+        return self.text(observer, json.dumps({"type": message_type, "data": data, **envelope}))
+
+    def status(
+        self,
+        observer: str,
+        state: str = "Follower",
+        term: int = 1,
+        commit: int = 100,
+        leader: str | None = "node1",
+        members: tuple[str, ...] = THREE,
+        node: str | None = None,
+    ) -> tuple[Event, ...]:
+        """Receive a status in the documented form."""
+        node = node or observer
+        reported = {
+            "node_id": node,
+            "state": state,
+            "term": term,
+            "commit_index": commit,
+            "last_applied": commit,
+            "leader": leader,
+            "peers": [member for member in members if member != node],
+        }
+        return self.frame(observer, "status", reported)
+
+    def real_status(
+        self,
+        observer: str,
+        state: str = "Follower",
+        term: int = 1,
+        commit: int = 100,
+        members: tuple[str, ...] = THREE,
+        node: str | None = None,
+        **more: Any,
+    ) -> tuple[Event, ...]:
+        """Receive a status from a Go gateway (wire.md §3.1). A follower names no leader. `more` is added."""
+        timestamp = more.pop("timestamp", None)
+        reported = real_data(node or observer, state, term, commit, members) | more
+        stamp = {} if timestamp is None else {"timestamp": timestamp}
+        return self.frame(observer, "status_update", reported, **stamp)
+
+    def rest(self, observer: str, call: RestCall, data: Any, status: int = 200) -> tuple[Event, ...]:
+        """Receive a REST response."""
+        text = data if isinstance(data, str) else json.dumps(data)
+        epoch = self.epochs.get(observer, 0)
+        return self.see(Observation(observer, epoch, self.now_ns, Kind.REST, text, call.source, status))
+
+    def beat(
+        self,
+        leader: str = "node1",
+        term: int = 1,
+        commit: int = 100,
+        members: tuple[str, ...] = THREE,
+        but: tuple[str, ...] = (),
+    ) -> tuple[Event, ...]:
+        """Receive a status from every member except those in `but`, all at the same time."""
+        events: tuple[Event, ...] = ()
+        for node in members:
+            if node not in but:
+                role = "Leader" if node == leader else "Follower"
+                events += self.status(node, role, term, commit, leader, members)
+        return events
+
+    def beat_with_contacts(self, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> None:
+        """Receive a status from every member except those in `but`, and when each of them last responded."""
+        self.beat(leader, term, but=but)
+        others = [
+            peer(node) | {"last_contact_unix": 0 if node in but else self.now_ns // NS}
+            for node in THREE
+            if node != leader
+        ]
+        self.frame(leader, "latency", latency(*others))
+
+    def observer(self, name: str) -> ObserverState:
+        """Return the state of one gateway."""
+        return self.state.observers[name]
+
+    @property
+    def commit_index(self) -> int | None:
+        """The commit index in the latest status that was applied."""
+        statuses = [item.report.status for item in self.state.observers.values() if item.report.status is not None]
+        return max(statuses, key=lambda status: status.at_ns).value.commit_index
+
+    def node(self, name: str) -> NodeState:
+        """Return the merged state of one member."""
+        return self.state.nodes[name]
+
+
+def types(events: tuple[Event, ...] | list[Event]) -> list[str]:
+    """Return the types of events, without those of status messages."""
+    return [event.type for event in events if event.type not in ("status", "status_update")]
+
+
+def three_live() -> ReducerDriver:
+    """Return a cluster of three members, each with its own gateway. node1 is leader in term 1."""
+    driver = ReducerDriver(*THREE)
+    driver.beat()
+    return driver
+
+
+def captured(path: Path) -> list[Observation]:
+    """Return the observations of a captured scenario, with one address per gateway, and with ticks."""
+    seen: list[Observation] = []
+    open_ones: set[str] = set()
+    for line in path.read_text("utf-8").splitlines():
+        row = json.loads(line)
+        at_ns = START_S * NS + int(row["t"] * NS)
+        name = f"{row.get('tag') or 'gateway'}:8443"
+        if "handshake" in row:
+            open_ones.add(name)
+            seen += [connection_observation(name, 1, at_ns, ConnectionChange(Phase.LIVE))]
+        elif row["dir"] == "recv" and row.get("opcode") == "text":
+            seen.append(Observation(name, 1, at_ns, Kind.FRAME, row["raw"]))
+        elif row["dir"] == "send" and "raw" in row:
+            seen.append(Observation(name, 1, at_ns, Kind.SENT, row["raw"]))
+        elif "close_code" in row and name in open_ones:
+            for phase, cause in ((Phase.BACKOFF, Cause.SERVER_CLOSED), (Phase.CONNECTING, Cause.NONE)):
+                seen.append(connection_observation(name, 1, at_ns, ConnectionChange(phase, cause, attempt=1)))
+            change = ConnectionChange(Phase.BACKOFF, Cause.REFUSED)
+            seen.append(connection_observation(name, 1, at_ns, change))
+    last_s = (seen[-1].received_ns - START_S * NS) // NS
+    seen += [tick((START_S + second) * NS) for second in range(1, last_s + 1)]
+    return sorted(seen, key=lambda observation: observation.received_ns)
+
+
+def played(path: Path, until_s: float = math.inf) -> ReducerDriver:
+    """Return a driver that has folded a captured scenario, up to this second."""
+    driver = ReducerDriver()
+    for observation in captured(path):
+        if observation.received_ns <= (START_S + until_s) * NS:
+            driver.see(observation)
+    return driver

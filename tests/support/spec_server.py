@@ -1,0 +1,144 @@
+"""A gateway that knows only the WebSocket guide. It shares no code with ours, and pushes what a test gives it."""
+
+import asyncio
+import json
+import secrets
+import ssl
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Any, Final
+
+import jwt
+from aiohttp import web
+from aiohttp.test_utils import TestServer
+from aiohttp.typedefs import Middleware
+
+USERNAME: Final = "admin"
+PASSWORD: Final = "admin123"
+TIMESTAMP: Final = "2024-01-15T10:30:00Z"
+EXAMPLES: Final[dict[str, dict[str, Any]]] = {
+    "status": {
+        "node_id": "node1",
+        "state": "Leader",
+        "term": 5,
+        "commit_index": 1000,
+        "last_applied": 1000,
+        "leader": "node1",
+        "peers": ["node2", "node3"],
+    },
+    "latency": {
+        "aggregated": {
+            "append_entries": {"count": 1000, "avg_value_ms": 2.5, "min_value_ms": 1.0, "max_value_ms": 10.0}
+        }
+    },
+    "uptime": {"current_uptime": "24h30m0s", "total_sessions": 5, "total_uptime": "120h15m30s"},
+    "snapshot": {"index": 1000, "term": 5, "size_bytes": 1048576, "duration_ms": 150},
+    "custom_metrics": {"request_count": {"type": "counter", "help": "Total number of requests", "value": 1500}},
+    "error": {"error": "Failed to retrieve cluster status"},
+    "peer_change": {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"},
+    "state_change": {"old_state": "Follower", "new_state": "Leader", "term": 6},
+}
+"""The `data` of the guide's examples."""
+
+
+def message_text(message_type: str, data: object, indent: int | None = None) -> str:
+    """Return a message as JSON."""
+    return json.dumps({"type": message_type, "timestamp": TIMESTAMP, "data": data}, indent=indent)
+
+
+class SpecServer:
+    """Sends the status to each new socket and then regularly, and nothing else by itself.
+
+    status:        its `data`
+    expires_s:     the `exp` of the tokens that it issues, in seconds since the epoch; None for opaque tokens
+    sockets:       the open ones, by their token
+    subscriptions: the `data` of each `subscribe`, with the token of its socket
+    login:         the username and the password that it accepts
+    has_login:     False for a server without any authentication
+    is_running:    False between `stop` and the next start
+    """
+
+    def __init__(self) -> None:
+        self.url = ""
+        self.status = dict(EXAMPLES["status"])
+        self.expires_s: float | None = None
+        self.tokens: list[str] = []
+        self.sockets: dict[str, web.WebSocketResponse] = {}
+        self.subscriptions: list[tuple[str, dict[str, bool]]] = []
+        self.login = {"username": USERNAME, "password": PASSWORD}
+        self.has_login = True
+        self.is_running = True
+
+    async def push(self, message_type: str, data: object) -> None:
+        """Send a message to all open sockets, unless its type is turned off."""
+        wanted = self.subscriptions[-1][1] if self.subscriptions else {}
+        if wanted.get(message_type, wanted.get(f"{message_type}s", True)):
+            await self.send(message_text(message_type, data))
+
+    async def send(self, frame: str) -> None:
+        """Send a text frame to all open sockets."""
+        sends = (socket.send_str(frame) for socket in self.sockets.values())
+        await asyncio.gather(*sends, return_exceptions=True)  # a socket may be closing
+
+    async def stop(self) -> None:
+        """Close all sockets, and refuse new ones until `is_running` is set again."""
+        self.is_running = False
+        await asyncio.gather(*(socket.close() for socket in self.sockets.values()))
+
+    async def repeat_status(self) -> None:
+        """Send the status until cancelled. The guide's period of 5 s would leave a busy machine little room."""
+        while True:
+            await asyncio.sleep(1)
+            await self.push("status", self.status)
+
+    async def log_in(self, request: web.Request) -> web.Response:
+        """Handle `POST /api/auth/login`."""
+        if not self.has_login:
+            raise web.HTTPNotFound
+        if await request.json() != self.login:
+            raise web.HTTPUnauthorized
+        token = secrets.token_hex(32)
+        self.tokens.append(token if self.expires_s is None else jwt.encode({"exp": self.expires_s}, token))
+        return web.json_response({"token": self.tokens[-1]})
+
+    async def stream(self, request: web.Request) -> web.WebSocketResponse:
+        """Handle `GET /ws/cluster`."""
+        token = request.query.get("token") or request.headers.get("Authorization", "").removeprefix("Bearer ")
+        if not self.is_running:
+            raise web.HTTPServiceUnavailable
+        if self.has_login and token not in self.tokens:
+            raise web.HTTPUnauthorized
+        offered = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
+        socket = web.WebSocketResponse(protocols=offered[:1])  # as `ws` of Node.js does
+        await socket.prepare(request)
+        self.sockets[token] = socket
+        try:
+            await socket.send_json({"type": "status", "timestamp": TIMESTAMP, "data": self.status})
+            async for frame in socket:
+                message = frame.json()
+                if message["type"] == "ping":
+                    await socket.send_json({"type": "pong", "timestamp": TIMESTAMP})
+                elif message["type"] == "subscribe":
+                    self.subscriptions.append((token, message["data"]))
+        finally:
+            if self.sockets.get(token) is socket:
+                del self.sockets[token]
+        return socket
+
+
+@asynccontextmanager
+async def spec_server(*proxies: Middleware, tls: ssl.SSLContext | None = None) -> AsyncIterator[SpecServer]:
+    """Serve on a free port of this machine. `proxies` see each request first."""
+    guide = SpecServer()
+    app = web.Application(middlewares=proxies)
+    app.add_routes([web.post("/api/auth/login", guide.log_in), web.get("/ws/cluster", guide.stream)])
+    server = TestServer(app)
+    await server.start_server(ssl=tls)
+    async with server:
+        guide.url = str(server.make_url(""))
+        statuses = asyncio.create_task(guide.repeat_status())
+        try:
+            yield guide
+        finally:
+            statuses.cancel()
+            await guide.stop()
