@@ -171,7 +171,7 @@ try_deb() {
 # Prints the commands and files of docs/how-to/recorder.md as a script, from the installation to the first login.
 page_as_script() {
     awk '
-        /^## / { wanted = /From a new machine/ }
+        /^## / { wanted = /Setup/ }
         !wanted { next }
         /^ *```$/ { if (path) print "END"; is_open = path = 0; next }
         /^ *```(sh|toml)$/ { is_open = 1; is_file = /toml/; next }

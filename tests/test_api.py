@@ -114,7 +114,7 @@ async def test_program_of_the_docs_runs(nodes: Nodes, tmp_path: Path) -> None:
 
 
 def test_page_describes_what_is_public() -> None:
-    table = PAGE.read_text("utf-8").partition("## What is public")[2].partition("\n## ")[0]
+    table = PAGE.read_text("utf-8").partition("## Reference")[2].partition("\n## ")[0]
     described = {re.split(r"[.(]", name)[0] for name in re.findall(r"^\| `([^`]+)`", table, re.MULTILINE)}
     mentioned = set(re.findall(r"`([A-Z]\w+)`", table + PAGE.read_text("utf-8")))
     assert described <= set(api.__all__)

@@ -28,9 +28,9 @@ def blocks(heading: str, language: str = "json") -> list[str]:
 
 
 LOGIN: Final = blocks("Login")
-DOCUMENTED: Final = blocks("Messages of the server")
-REQUESTS: Final = blocks("Messages of the client")
-BEYOND: Final = blocks("What Helios Desktop accepts beyond the guide")
+DOCUMENTED: Final = blocks("Server messages")
+REQUESTS: Final = blocks("Client messages")
+BEYOND: Final = blocks("Supported extensions")
 
 
 def type_of(example: str) -> str:
@@ -87,7 +87,7 @@ async def test_gateway_responds_to_the_login_as_shown() -> None:
 
 @pytest.mark.slow
 async def test_client_in_ten_lines_prints_what_it_subscribed_to() -> None:
-    [client] = blocks("A client in ten lines", "python")
+    [client] = blocks("Example client", "python")
     assert len(client.splitlines()) == 10
     # Each round of the gateway has all three types, so uptimes are missing only if the subscription is in effect.
     async with serving(limits=Limits(status_s=0.05, latency_s=0.05, uptime_s=0.05), is_logged_in=False) as served:

@@ -51,7 +51,7 @@ def test_each_column_is_documented(table: str, column: str) -> None:
 
 def test_each_documented_column_exists() -> None:
     known = {column for _table, column in tables()}
-    about_tables = DOCUMENT.split("## What is in it")[1]
+    about_tables = DOCUMENT.split("## Tables")[1]
     named = re.findall(r"^\| (`\w+`(?:, `\w+`)*) \|", about_tables, re.MULTILINE)
     assert {name for cell in named for name in re.findall(r"`(\w+)`", cell)} == known
 
@@ -59,7 +59,7 @@ def test_each_documented_column_exists() -> None:
 @pytest.mark.slow
 def test_documented_application_id_and_version_are_correct(recording: Path) -> None:
     assert f"`0x{APPLICATION_ID:X}`" in DOCUMENT
-    assert f"the version of these tables, {VERSION}\n" in DOCUMENT
+    assert f"the schema version, currently {VERSION}." in DOCUMENT
     with closing(sqlite3.connect(recording)) as connection:
         assert connection.execute("PRAGMA application_id").fetchone() == (APPLICATION_ID,)
         assert connection.execute("PRAGMA user_version").fetchone() == (VERSION,)

@@ -29,7 +29,7 @@ async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> N
     choose_action(watching.commands["help.docs"])
     (docs,) = watching.findChildren(DocsDialog)
     guide = docs.text.toPlainText()
-    assert guide.startswith("A guide to the window")
+    assert guide.startswith("User guide")
     assert [action.keys for action in watching.commands if action.keys.partition("; ")[0] not in guide] == []
     docs.text.setSource(docs.text.source().resolved(QUrl("explanation/incidents.md")))
     assert docs.pages.currentItem().text() == "Incidents and alerts"
@@ -43,7 +43,7 @@ async def test_docs_have_the_groups_of_their_index_and_keys_skip_the_headings(wi
     (docs,) = window.findChildren(DocsDialog)
     items = [docs.pages.item(row) for row in range(docs.pages.count())]
     headings = [item.text() for item in items if not item.flags()]
-    assert headings[:3] == ["Begin here", "How to", "etcd and the recorder"]
+    assert headings[:3] == ["Getting started", "How-to guides", "etcd and the recorder"]
 
     press(docs, "Down")
     assert docs.text.source().fileName() == "install.md"

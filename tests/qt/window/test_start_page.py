@@ -44,7 +44,7 @@ async def test_first_start_offers_three_choices_and_an_example(window: MainWindo
 @pytest.mark.slow
 async def test_links_open_their_pages_of_the_docs(window: MainWindow) -> None:
     page = window.start_page
-    for link, title in ((page.tutorial, "Try the demo"), (page.guide, "A guide to the window")):
+    for link, title in ((page.tutorial, "Try the demo"), (page.guide, "User guide")):
         click(link)
         (docs,) = window.findChildren(DocsDialog)
         assert docs.text.toPlainText().startswith(title)

@@ -59,33 +59,33 @@ def measure(is_tiny: bool) -> list[Figure]:
 
 def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
     """Measure with the journals that `week_journals` has written."""
-    empty = Peer("a start with an empty journal", asyncio.run(_run_window(None, 0))["start"])
+    empty = Peer("empty startup", asyncio.run(_run_window(None, 0))["start"])
     with JournalReader(folder / "week") as reader:
         _first_ns, end_ns = reader.span_ns() or (0, 0)
     night_ns = [end_ns - round(hours * hour_s) * NS for hours in (2.3, 7.1, 4.6, 1.2, 5.9)]
     used = asyncio.run(_run_window(folder / "week", idle_s, night_ns))
-    clean_exit = Peer("after a clean exit", asyncio.run(_run_window(folder / "night", 0))["start"])
+    clean_exit = Peer("clean startup", asyncio.run(_run_window(folder / "night", 0))["start"])
     crash_s = asyncio.run(_run_window(folder / "crashed night", 0))["start"]
     with (
         patch.object(health_cache, "is_cacheable", lambda _state, _evidence: False),
         patch.object(evaluation, "rules_for", lambda _source: RULES.values()),
     ):
-        always = Peer("judging every time, as 0.5.0 did", _reanalysis_s(folder / "calm hour"))
-    calm_rows = Peer("its calm days", _export_us(folder / "calm"))
-    calm_hour = Peer("a calm hour", size_of(folder / "calm hour") / 1e6)
+        always = Peer("uncached evaluation", _reanalysis_s(folder / "calm hour"))
+    calm_rows = Peer("stable days", _export_us(folder / "calm"))
+    calm_hour = Peer("stable hour", size_of(folder / "calm hour") / 1e6)
     return [
-        Figure("re-analysis of a calm hour", _reanalysis_s(folder / "calm hour"), "s", most=0.35, peer=always),
-        Figure("a bad week: going to a time in the night of elections", used["seek"], "s", most=0.25, peer=empty),
-        Figure("there: a step of 100 s", used["step"], "s", most=0.1, peer=empty),
-        Figure("a bad week: start, until the first rows", used["start"], "s", most=2, peer=empty),
-        Figure("start after a crash in the night of elections", crash_s, "s", most=1.5, peer=clean_exit),
+        Figure("reanalysis of a stable hour", _reanalysis_s(folder / "calm hour"), "s", most=0.35, peer=always),
+        Figure("bad week: seek among elections", used["seek"], "s", most=0.25, peer=empty),
+        Figure("bad week: step forward 100 s", used["step"], "s", most=0.1, peer=empty),
+        Figure("bad week: startup to first rows", used["start"], "s", most=2, peer=empty),
+        Figure("bad week: startup after a crash", crash_s, "s", most=1.5, peer=clean_exit),
         *(
-            Figure(f"a bad week: the slowest {what}", used[what], "s", most=most, peer=empty)
-            for what, most in (("word", 0.5), ("chip", 0.5), ("range", 0.3))
+            Figure(f"bad week: slowest {what}", used[what], "s", most=most, peer=empty)
+            for what, most in (("search", 0.5), ("chip", 0.5), ("range", 0.3))
         ),
-        Figure("the longest pause of the window meanwhile", used["pause"] * 1_000, "ms", most=200),
+        Figure("bad week: longest UI stall", used["pause"] * 1_000, "ms", most=200),
         Figure("idle, with the bad night in view", used["idle"] * 100, "% of a core", most=5),
-        Figure("a bad week: the default export, per row", _export_us(folder / "week"), "µs", most=1.5, peer=calm_rows),
+        Figure("bad week: export time per row", _export_us(folder / "week"), "µs", most=1.5, peer=calm_rows),
         Figure("an hour of elections on disk", size_of(folder / "bad hour") / 1e6, "MB", most=10, peer=calm_hour),
     ]
 
@@ -176,7 +176,7 @@ def _use(window: MainWindow, idle_s: int) -> Iterator[int]:
         clicks = (partial(user.click, header.chips.buttons[kind]) for kind in CHIPS for _on_and_off in range(2))
         used["chip"] = yield from _slowest_s(window, clicks)
         header.focus_search()
-        used["word"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
+        used["search"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
         used["range"] = yield from _slowest_s(window, (partial(time_range.follow, s) for s in (*LENGTHS_S, 43_200)))
         costs_s = list[float]()
         for at_ns in (at_ns + step_s * NS for at_ns in json.loads(os.environ[_NIGHT]) for step_s in (0, 100)):

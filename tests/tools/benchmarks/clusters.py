@@ -242,8 +242,8 @@ async def _isolation(folder: Path, *, is_tiny: bool) -> list[Figure]:
         follower.kill()
         await until(lambda: all(len(times) == count for times in arrived_s.values()))
     alone, troubled = (mean(times.values()) - fault_s for times in arrived_s.values())
-    measure = "fault to alert, beside clusters that hang and flood"
-    return [Figure(measure, troubled, "s", most=1.2, peer=Peer("a calm recorder", alone))]
+    measure = "time to alert, with hanging and flooding clusters"
+    return [Figure(measure, troubled, "s", most=1.2, peer=Peer("undisturbed recorder", alone))]
 
 
 def measure_one(is_tiny: bool) -> list[Figure]:

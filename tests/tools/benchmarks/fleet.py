@@ -108,19 +108,19 @@ async def _measure(folder: Path, *, is_tiny: bool) -> list[Figure]:
         spare = await _cost(3, clusters._calm(profile, 1), seconds / 2, checks=3)
         costs = {size: await _cost(size, clusters._calm(profile, count), seconds, checks) for size in sizes}
     (idle,) = (cpu for cpu, share in zip(spare.cpu, spare.shares, strict=True) if not share.watched)
-    figures = [Figure("a recorder without a share: CPU", idle, "% of a core", most=5)]
+    figures = [Figure("idle recorder: CPU", idle, "% of a core", most=5)]
     for size, cost in costs.items():
         name = f"{count} clusters on {size} recorders"
         work = mean(cost.cpu) - idle
         ideal = None if size == 2 else Peer(f"2/{size} of that on two", (mean(costs[2].cpu) - idle) * 2 / size)
         figures += [
-            Figure(f"{name}: CPU of each, less idle", work, "% of a core", most=1.3 if ideal else 100, peer=ideal),
-            Figure(f"{name}: memory of each", cost.memory_mib, "MiB", most=400),
-            Figure(f"{name}: CPU of NATS", cost.nats_cpu, "% of a core", most=10),
+            Figure(f"{name}: CPU each, minus idle", work, "% of a core", most=1.3 if ideal else 100, peer=ideal),
+            Figure(f"{name}: memory each", cost.memory_mib, "MiB", most=400),
+            Figure(f"{name}: NATS CPU", cost.nats_cpu, "% of a core", most=10),
         ]
     # Skipped polls must not make a recorder look cheaper.
     recorded = min(cost.recorded for cost in costs.values())
-    return [*figures, Figure(f"{count} clusters: recorded in the worst of these runs", recorded, "%", least=95)]
+    return [*figures, Figure(f"{count} clusters: polls recorded, worst run", recorded, "%", least=95)]
 
 
 def measure(is_tiny: bool) -> list[Figure]:

@@ -5,7 +5,7 @@ from typing import Final
 
 from tests.tools.benchmarks.figure import Figure, spaced
 
-COLUMNS: Final = ("benchmark", "measure", "figure", "peer, same run", "target", "result")
+COLUMNS: Final = ("Benchmark", "Metric", "Value", "Baseline", "Target", "Result")
 
 
 def cells(name: str, figure: Figure) -> tuple[str, ...]:

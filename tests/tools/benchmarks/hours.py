@@ -21,8 +21,8 @@ def plateau(is_tiny: bool) -> list[Figure]:
     """Run three clusters in virtual time until the memory no longer grows, but for at most `MAX_HOURS`."""
     hourly = json.loads(output("days_client", str(0.2 if is_tiny else MAX_HOURS)))
     return [
-        Figure("a window on three clusters: most memory", max(hourly), "MiB", most=500),
-        Figure("run until its growth had ended", len(hourly) - 1, "hours", most=MAX_HOURS - 1),
+        Figure("three clusters: peak memory", max(hourly), "MiB", most=500),
+        Figure("time until memory levels off", len(hourly) - 1, "hours", most=MAX_HOURS - 1),
     ]
 
 
@@ -32,4 +32,4 @@ def leak(is_tiny: bool) -> list[Figure]:
     # What fills up at first, such as the log in memory and Python's own pools, is not a leak.
     hours, own_mib = samples[len(samples) * 3 // 4 :].T
     growth = float(np.polyfit(hours, own_mib, 1)[0])
-    return [Figure("hours of the demo: growth of memory", growth, "MiB per hour", most=1)]
+    return [Figure("demo: memory growth", growth, "MiB per hour", most=1)]

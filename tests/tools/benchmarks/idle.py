@@ -64,9 +64,9 @@ def measure(is_tiny: bool) -> list[Figure]:
         sources.append(["--demo", "--seed", "7"])
         healthy_share, degraded_share, demo_share = pool.map(partial(_share, *times_s), sources)
     return [
-        Figure("idle, the window visible", healthy_share * 100, "% of a core", most=3),
+        Figure("idle, healthy cluster", healthy_share * 100, "% of a core", most=3),
         Figure("idle, with one node down", degraded_share * 100, "% of a core", most=3),
-        Figure("idle, the demo with its simulation", demo_share * 100, "% of a core", most=5),
+        Figure("idle, demo including simulation", demo_share * 100, "% of a core", most=5),
     ]
 
 

@@ -22,85 +22,85 @@ PAGE: Final = """\
 
 {verdict}
 
-![The worst figure of each benchmark, in per cent of its target](../pictures/performance-targets.svg)
+![Each benchmark's worst result, as a percentage of its target](../pictures/performance-targets.svg)
 
-`make bench` measures these figures, and `make bench ARGS='start idle'` only the named benchmarks.
-With `--save` among the `ARGS`, it updates this page. `memory-growth`, `open-week` and `bad-week` take long,
-and run only if they are named.
+Run `make bench` to reproduce these results, or `make bench ARGS='start idle'` for specific benchmarks.
+Add `--save` to `ARGS` to update this page. `memory-growth`, `open-week` and `bad-week` are slow,
+and run only when named.
 
 ## Comparisons
 
-Time or memory for the same work in the same run, in per cent of the peer's:
+Time or memory as a percentage of a baseline from the same run:
 
-![Our cost in per cent of the other's](../pictures/performance-peers.svg)
+![Cost relative to the baseline](../pictures/performance-peers.svg)
 
 The Go gateway and its web page are not included, because they are not installed with the tests.
 
-## All figures
+## Results
 
 {table}
 
-`×` is times the peer's figure. {measured}
+`×` is the ratio to the baseline. {measured}
 
-## How they are measured
+## Methodology
 
-Both sides of a ratio are measured in the same run. Absolute figures are worse on a busy machine.
+Both sides of a ratio are measured in the same run. Absolute values depend on the machine and its load,
+so do not compare them across dates.
 
 {methods}
 """
 EXPECTED: Final = {
-    "a bad week: start, until the first rows": "The window starts and shows its first rows in {}.",
-    "a bad week: going to a time in the night of elections": "A click shows a time in the worst night in {}.",
-    "a bad week: the slowest range": "Any time range is drawn within {}.",
-    "a bad week: the slowest word": "A search takes up to {}.",
-    "idle, with the bad night in view": "Left alone, the window needs {}.",
-    "a window on three clusters: most memory": "With three calm clusters, its memory levels off at up to {}.",
+    "bad week: startup to first rows": "Startup takes {} until the first timeline rows appear.",
+    "bad week: seek among elections": "Seeking within the worst night takes {}.",
+    "bad week: slowest range": "Any time range is drawn within {}.",
+    "bad week: slowest search": "A search takes up to {}.",
+    "idle, with the bad night in view": "The idle app uses {} with that night in view.",
+    "three clusters: peak memory": "With three stable clusters, memory levels off at {}.",
 }
 METHODS: Final = {
-    "fan-out": "Processor time of the server per delivery, one message at a time. The peer is a loop of `send_str`.",
-    "slow-client": "Ten messages per second to many clients, beside one whose buffers and queue are full.",
-    "busy-window": "The window under load for ten seconds, with all panels visible and everything recorded.",
+    "fan-out": "Server CPU time per delivery, one message at a time. The baseline is a `send_str` loop.",
+    "slow-client": "Ten messages per second to many clients, while one client's buffers and queue are full.",
+    "busy-window": "Ten seconds of load, with all panels visible and recording enabled.",
     "start": (
-        "The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it "
-        "simulates and records its first five minutes."
+        "A warm start, compared with an empty PySide6 and pyqtgraph window. The demo's time includes simulating and "
+        "recording five minutes of history."
     ),
     "idle": (
-        "A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it "
-        "draws each second, and costs more. So does a window with one node down, because it counts the seconds."
+        "The app shows and records three nodes, measured for 30 s after the first minute. During that minute, or "
+        "while a node is down, it redraws every second and uses more CPU."
     ),
     "memory-growth": (
-        "Eight hours of the demo at 50×: growth of allocated memory in the last two. To find leaks, the limits on kept "
-        "events and samples are lowered. "
-        "Then, with the usual limits: the resident memory of a window on three calm clusters of three nodes, with ten "
-        "metrics each and a latency every second. It runs in virtual time, until eight hours add less than 1 %."
+        "Allocation growth in the last two of eight demo hours at 50× speed, with reduced cache limits to expose "
+        "leaks. Then resident memory with the default limits, for three stable three-node clusters with ten metrics "
+        "each and one latency message per second. This runs in virtual time until eight hours add less than 1 %."
     ),
     "open-week": (
-        "The journal of `bad-week`, compared with a start of the window without a recording. A copy that "
-        "is marked as an older version's is compared with the original."
+        "Opening the `bad-week` journal, compared with starting without a recording. A copy marked as an older "
+        "version is compared with the original."
     ),
-    "disk-per-day": "The journal of three calm nodes: two virtual hours, scaled to a day.",
-    "one-cluster": "A recorder and Prometheus, which scrapes every second, watch the same real etcd for 30 s.",
+    "disk-per-day": "The journal size for three stable nodes over two virtual hours, scaled to a day.",
+    "one-cluster": "A recorder and Prometheus (scraping every second) monitor the same real etcd for 30 s.",
     "hundred-clusters": (
-        "One real etcd under 100 names, because 300 members do not fit on one machine. If polls are skipped, the "
-        "processor time is scaled up to all that were due."
+        "One real etcd under 100 names, because 300 members do not fit on one machine. CPU time is scaled up to "
+        "account for skipped polls."
     ),
     "isolation": (
-        "Two recorders watch one etcd under ten names, one also two hostile servers: the mean time until the webhook "
-        "has an alert."
+        "Mean time until a webhook receives an alert. Two recorders monitor one etcd under ten names, and one of them "
+        "also monitors two malicious servers."
     ),
     "several-recorders": (
-        "One real etcd under 40 names, polled every 2 s, on recorders with one NATS server: means of 20 s. The idle "
-        "cost is that of the third recorder of a single cluster."
+        "One real etcd under 40 names, polled every 2 s by recorders that share one NATS server, averaged over 20 s. "
+        "The idle cost is measured on a recorder with no assigned cluster."
     ),
     "many-metrics": (
-        "A process without a window watches and records a gateway that sends its metrics every 5 s, for two virtual "
-        "hours. The peer is the same with 10 metrics."
+        "A headless process records a gateway that sends its metrics every 5 s, for two virtual hours. The baseline "
+        "has 10 metrics."
     ),
     "bad-week": (
-        "A live window whose journal has a week of three Helios nodes, with an error every second for eight hours, and "
-        "an election every 20 s for another eight. Times are processor time until the program is idle again; "
-        "seeks and steps are the mean of five. The crash is simulated by removing the night's final checkpoint. "
-        "A run within three hours of the first reuses the journal."
+        "The live app, with a week of history from three Helios nodes. Eight hours have an error every second, and "
+        "another eight an election every 20 s. Times are CPU time until the app is idle again; seeks and steps are "
+        "averaged over five. The crash is simulated by removing the final checkpoint. Journals are reused for three "
+        "hours."
     ),
 }
 
@@ -127,7 +127,7 @@ def performance_page(results: Results) -> str:
 
 
 def _expected(results: Results) -> Iterator[str]:
-    yield "What you can expect on two cores, with a bad week of three nodes, in processor time:\n"
+    yield "Typical CPU cost on two cores, with a week of three-node history that includes two bad nights:\n"
     figures = {figure.measure: figure for result in results.values() for figure in result.figures}
     for measure, sentence in EXPECTED.items():
         if measure in figures:
@@ -166,7 +166,7 @@ def targets_chart(results: Results) -> str:
         text = f"{share * 100:.0f} %" if isfinite(share) else amount(figure.value)
         is_short = figure.is_met is False
         bars.append(Bar(figure.measure, share, f"✕ {text}" if is_short else text, is_short))
-    return _chart("Figures in per cent of their targets", "target", bars)
+    return _chart("Results relative to their targets", "target", bars)
 
 
 def peers_chart(results: Results) -> str:
@@ -177,7 +177,7 @@ def peers_chart(results: Results) -> str:
             if figure.peer is not None:
                 share = figure.judged if figure.least is None else 1 / figure.judged
                 bars.append(Bar(figure.measure, share, f"{share * 100:.0f} % of {figure.peer.name}"))
-    return _chart("Cost in per cent of what others take", "peer", bars)
+    return _chart("Cost relative to the baseline", "baseline", bars)
 
 
 def _chart(title: str, line: str, bars: list[Bar]) -> str:

@@ -35,11 +35,11 @@ def measure(is_tiny: bool) -> list[Figure]:
             for _ in range(1 if is_tiny else ROUNDS)
         ]
     without_s, open_s, list_s, report_s, older_s = (min(times) for times in zip(*rounds, strict=True))
-    start = Peer("a start without it", without_s)
+    start = Peer("plain startup", without_s)
     return [
-        Figure("a recorded week: open it", open_s, "s", most=3, peer=start),
-        Figure("a recorded week: list its incidents", list_s, "s", most=3, peer=start),
-        Figure("a recorded week: write its report", report_s, "s", most=3, peer=start),
+        Figure("recorded week: open", open_s, "s", most=3, peer=start),
+        Figure("recorded week: list incidents", list_s, "s", most=3, peer=start),
+        Figure("recorded week: write report", report_s, "s", most=3, peer=start),
         Figure("incidents of an older version's recording", older_s, "s", most=1.5, peer=Peer("a current one", list_s)),
     ]
 

@@ -328,7 +328,8 @@ class _Simulation:
         late: list[Input] = [
             SocketOpened(epoch), FirstFrame(epoch), SocketClosed(epoch, failure, ResumeCursor("late", 1)),
             LoginFailed(number, failure),
-            TokenReceived(number, LoginResponse("late")), ReadEnded(-age if self.read is None else self.read - age, 200),
+            TokenReceived(number, LoginResponse("late")),
+            ReadEnded(-age if self.read is None else self.read - age, 200),
         ]  # fmt: skip
         phase = self.connection.phase
         assert self.connection.step(self.rng.choice(late), self.now_ns) == ()
