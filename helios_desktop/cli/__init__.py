@@ -1,1 +1,1 @@
-"""The command line: `main.py`, and the options, output and live cluster that several commands share."""
+"""The `helios-desktop` command-line interface. The entry point is `main.py`."""

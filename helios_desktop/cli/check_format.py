@@ -1,4 +1,4 @@
-"""Formats the result of one step of `check` or `doctor`."""
+"""Text and JSON formatting for the step results of `check` and `doctor`."""
 
 from typing import Final, TextIO
 
@@ -15,7 +15,7 @@ _DURATION_WIDTH: Final = len(latency_text(1_250))
 
 
 def step_lines(name: str, result: CheckResult | DiagnosticResult | ChannelResult, out: TextIO) -> str:
-    """Return a line with the sign, the padded name, the duration and the text, and the advice in a line below."""
+    """Format a step result as symbol, padded name, duration and message, with any advice on a second line."""
     duration = "" if result.outcome is Outcome.SKIPPED else latency_text(round(result.took_s * 1000))
     sign = (_SIGNS if is_utf_8(out) else _ASCII_SIGNS)[result.outcome]
     head = f"{sign} {name}  {duration.rjust(_DURATION_WIDTH)}  "
@@ -24,7 +24,7 @@ def step_lines(name: str, result: CheckResult | DiagnosticResult | ChannelResult
 
 
 def step_record(result: CheckResult | DiagnosticResult | ChannelResult) -> dict[str, object]:
-    """Return the keys that `--json` prints in all these commands. Scripts depend on them."""
+    """Return the `--json` fields common to all step results. Scripts depend on these keys."""
     return {
         "step": result.step,
         "outcome": result.outcome,

@@ -21,7 +21,10 @@ _COLUMNS: Final[dict[str, NodeValue[Any]]] = {
 }
 """The node table's value columns, by JSON key."""
 _WARM_UP_NS: Final = 6 * NS
-"""Only a gateway's second status, after 5 s, can show writes. Its latency also arrives after the first status."""
+"""Maximum wait for write and latency data after connecting.
+
+Detecting writes requires a gateway's second status, sent after 5 s. Latency also arrives after the first status.
+"""
 
 
 class Blocker(NamedTuple):
@@ -36,7 +39,7 @@ class ClusterStatus:
 
     Args:
         state: The monitor's state.
-        since_ns: Only a later status counts as a report from its address.
+        since_ns: Cutoff time. An address counts as reporting only if its status is newer.
 
     Attributes:
         health: The cluster's health.
@@ -63,7 +66,7 @@ class ClusterStatus:
 
     @property
     def is_conclusive(self) -> bool:
-        """Whether a new monitor has seen enough. An outage can look degraded or unknown at first."""
+        """Whether there is enough data to report a result. An outage may initially appear as degraded or unknown."""
         if self.health.level is Health.CRITICAL:
             return True
         sees_no_fault = self.health.level is Health.HEALTHY or self.health.is_partial
@@ -76,7 +79,7 @@ class ClusterStatus:
         return self._state.now_ns - opened_ns < _WARM_UP_NS
 
     def blockers(self) -> list[Blocker]:
-        """Return why the cluster is not ready for the next step of a rolling restart, most important first."""
+        """Return the reasons why a rolling restart cannot safely proceed, most important first."""
         blockers = []
         if self.health.level is not Health.HEALTHY:
             blockers.append(Blocker(self.health.level, f"The cluster's health is {self.health.level}."))

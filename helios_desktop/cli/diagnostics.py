@@ -1,6 +1,6 @@
-"""The checks of `doctor`: libraries and settings. They change nothing, and connect to no other machine.
+"""Library and settings checks for `doctor`. All checks are read-only and local.
 
-Users paste the results into bug reports, so they quote nothing that the user wrote.
+Results never include user-supplied text, because they get pasted into bug reports.
 """
 
 import platform
@@ -30,7 +30,7 @@ from helios_desktop.qt import load_qt
 
 
 class DiagnosticStep(StrEnum):
-    """The checks in their order. Programs read the values."""
+    """Diagnostic checks, in execution order. Scripts depend on the values."""
 
     VERSIONS = "versions"
     QT = "windows"
@@ -38,7 +38,7 @@ class DiagnosticStep(StrEnum):
 
 
 class DiagnosticResult(Struct, frozen=True):
-    """The result of one check. `text` is a whole sentence; `advice` is the next step, or ""."""
+    """The result of one check. `text` is a complete sentence, and `advice` is an optional suggested fix."""
 
     step: DiagnosticStep
     outcome: Outcome
@@ -48,12 +48,12 @@ class DiagnosticResult(Struct, frozen=True):
 
 
 def step_name(step: DiagnosticStep) -> str:
-    """Return the name of a check."""
+    """Return the display name of a check."""
     return step.name.capitalize()
 
 
 def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[DiagnosticResult]:
-    """Run all checks, and yield each result as soon as it is known. No asyncio loop may run in this thread."""
+    """Run all checks, yielding each result as it completes. Must not be called from a running event loop."""
     checks: dict[DiagnosticStep, Callable[[], StepConclusion]] = {
         DiagnosticStep.VERSIONS: _check_versions,
         DiagnosticStep.QT: _check_qt,
@@ -97,7 +97,7 @@ def _check_qt() -> StepConclusion:
 def _check_loop(qt_version: str) -> StepConclusion:
     try:
         load_qt()
-        from helios_desktop.qt.loop_check import check_loop  # noqa: PLC0415 - Qt can be missing
+        from helios_desktop.qt.loop_check import check_loop  # noqa: PLC0415 - Qt is optional
     except ImportError as error:
         return _failed(f"Cannot load Qt: {error}.", "Reinstall Helios Desktop.")
 
@@ -108,7 +108,7 @@ def _check_loop(qt_version: str) -> StepConclusion:
             f"The window cannot connect to a port on this machine: {error.strerror or 'timed out'}.",
             "Check that the loopback interface is up, and that no firewall blocks 127.0.0.1.",
         )
-    except Exception as error:  # noqa: BLE001 - a loop that does not fit this Python can raise anything
+    except Exception as error:  # noqa: BLE001 - an incompatible event loop can raise anything
         return _failed(
             f"The window cannot connect to anything: its event loop fails with this Python ({error_kind(error)}).",
             "Update Helios Desktop, or install it with an older Python: uv tool install --python 3.11 .",

@@ -1,4 +1,4 @@
-"""Formats events as lines for a terminal or a pipe."""
+"""Format events as text or JSON lines for CLI output."""
 
 import difflib
 from collections.abc import Callable
@@ -30,7 +30,7 @@ _NODE_WIDTH: Final = len(" node1")
 
 
 def warn_of_unknown_types(types: frozenset[str] | None, err: TextIO, *, is_live: bool) -> None:
-    """Write a warning if some types are unknown. A newer gateway may send them, so this is not an error."""
+    """Warn about unknown event types. They are not an error, because a newer gateway may send them."""
     hints = []
     for name in sorted((types or frozenset()) - EVENT_TYPES.keys()):
         nearest = difflib.get_close_matches(name, EVENT_TYPES, 1)
@@ -41,12 +41,12 @@ def warn_of_unknown_types(types: frozenset[str] | None, err: TextIO, *, is_live:
 
 
 def line_stream(out: TextIO, *, as_json: bool, colour: bool, is_raw: bool = False) -> TextIO:
-    """Return the stream for the lines. Coloured lines and raw messages need one that does not escape them again."""
+    """Return the output stream to use, bypassing automatic escaping for coloured or raw output."""
     return unescaped(out) if is_raw or (colour and not as_json) else out
 
 
 def line_formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[Event], str]:
-    """Return a function that formats an event as one line without its line end, as text or as JSON."""
+    """Return a function that formats an event as a text or JSON line, without a trailing newline."""
     if not as_json:
         return EventFormatter(None, is_coloured=colour).line
     return lambda event: _escape_number_signs(json_text(event_record(event), out))
@@ -62,7 +62,7 @@ class EventFormatter:
     """Formats events in aligned columns: time, severity, gateway and node, type, summary.
 
     Args:
-        zone: The time zone; None for local time.
+        zone: The time zone, or None for local time.
         is_coloured: Whether to use terminal colours.
     """
 
@@ -72,13 +72,13 @@ class EventFormatter:
         self._name_width = 0
 
     def line(self, event: Event) -> str:
-        """Return the line, without characters that could control a terminal."""
+        """Format an event as one line, with terminal control characters escaped."""
         name = printable(event.observer)
         if event.node and event.node != event.observer:
             name = f"{name} {printable(event.node)}".lstrip()
         if len(name) > _MAX_NAME_WIDTH:
             name = name[: _MAX_NAME_WIDTH - 1] + "…"
-        # Leave room for the node while it is unknown, so that the columns do not move when it becomes known.
+        # Reserve space for the node name, so that the columns do not shift once it is known.
         self._name_width = max(self._name_width, len(name) + (0 if event.node else _NODE_WIDTH))
         name = name.ljust(self._name_width)
         event_type = printable(event.type)[:_MAX_TYPE_CHARACTERS].ljust(_TYPE_WIDTH)
@@ -90,7 +90,7 @@ class EventFormatter:
 
 
 def line_start(at_ns: int, severity: Severity, zone: tzinfo | None, *, is_coloured: bool) -> str:
-    """Return the time and the sign of the severity. If `zone` is None, the time is local."""
+    """Format the timestamp and severity symbol that prefix a line. Uses local time if `zone` is None."""
     time = log_time_text(at_ns, zone, digits=3)
     sign = SEVERITY_SYMBOLS[severity]
     return f"{_coloured(time, _DIM)} {_coloured(sign, _COLOURS[severity])}" if is_coloured else f"{time} {sign}"
@@ -101,5 +101,5 @@ def _coloured(text: str, colour: str) -> str:
 
 
 def _escape_number_signs(text: str) -> str:
-    """Escape the characters that the output would replace in numbers: the data of a server must keep them."""
+    """JSON-escape no-break spaces and minus signs, which the output stream would otherwise replace in server data."""
     return text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212")

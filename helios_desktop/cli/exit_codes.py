@@ -1,4 +1,4 @@
-"""How a command ends: exit codes, and errors for the user."""
+"""Exit codes, results and user-facing errors for CLI commands."""
 
 from dataclasses import dataclass
 from enum import Enum, IntEnum, auto
@@ -36,11 +36,11 @@ MEANINGS: Final = {
     ExitCode.INTERRUPTED: "Ctrl-C",
     ExitCode.TERMINATED: "SIGTERM or SIGHUP",
 }
-"""These texts appear in `--help`, the man pages and docs/reference/commands.md."""
+"""Exit code descriptions for `--help`, the man pages and docs/reference/commands.md."""
 
 
 class CommandError(Exception):
-    """The command cannot continue. The message is a sentence for the user, without secrets."""
+    """A fatal command error. The message is shown to the user and must not contain secrets."""
 
     def __init__(self, code: ExitCode, message: str) -> None:
         super().__init__(message)
@@ -48,19 +48,19 @@ class CommandError(Exception):
 
 
 class StopReason(Enum):
-    """Why a command stopped."""
+    """The reason a command stopped."""
 
     FINISHED = auto()
     INTERRUPTED = auto()  # Ctrl-C
     TERMINATED = auto()  # any other signal
     FAILED = auto()
     OUTPUT_CLOSED = auto()
-    CREDENTIALS_REFUSED = auto()  # the user has declined the login to every server
+    CREDENTIALS_REFUSED = auto()  # every server rejected the login, and no new credentials are available
 
 
 @dataclass(frozen=True)
 class CommandResult:
-    """How a command ended. `error` is set if it failed."""
+    """The outcome of a command. `error` is set on failure."""
 
     reason: StopReason
     error: CommandError | None = None

@@ -54,11 +54,11 @@ def recording_argument(callback: Callback) -> Callback:
 
 @asynccontextmanager
 async def judged_recording(path: Path, *, reanalyzes: bool) -> AsyncIterator[Path]:
-    """Yield the recording, or for `--reanalyze` a temporary copy with new events. Raises `CommandError`."""
+    """Yield the recording's path, or a temporary reanalyzed copy for `--reanalyze`. Raises `CommandError`."""
     from helios_desktop.core.recordings import loader, saving  # noqa: PLC0415 - numpy would delay --help
 
     if not reanalyzes:
-        with suppress(RecordingError), opened(path) as reader:  # the command says why it cannot be read
+        with suppress(RecordingError), opened(path) as reader:  # the command reports read errors later
             if remark := loader.version_remark(reader):
                 print_message(sys.stderr, remark)
         yield path

@@ -1,4 +1,4 @@
-"""Lets a command read what the window has recorded of a cluster, without a connection or a login."""
+"""Locate a cluster's locally recorded history, so that commands can read it without connecting."""
 
 import sys
 from contextlib import suppress
@@ -17,10 +17,12 @@ from helios_desktop.core.sources.registry import source_of_scheme
 
 
 def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
-    """Return the journal of a saved cluster or of addresses, and print where it ends. None if there is none.
+    """Return the journal path for a saved cluster name or address list, or None if there is no history.
+
+    Prints the journal's end time to stderr.
 
     Raises:
-        CommandError: Its journal cannot be read, or one that may be its journal.
+        CommandError: A journal that belongs, or may belong, to the cluster is unreadable.
     """
     from helios_desktop.core.monitor import journal_lookup  # noqa: PLC0415 - numpy would delay --help
 
@@ -28,7 +30,8 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     listed = journal_lookup.list_histories(journal_folder())
     history = journal_lookup.find_history(listed, key)
 
-    # A file that no longer says whose it is can be the one, unless it is older, or the saved cluster has its own.
+    # An unidentifiable journal may belong to this cluster, unless it is older than the match or the saved cluster
+    # already owns a journal.
     is_own = history is not None and key.owner and history.key.owner
     if any(key):
         for other in listed:
@@ -54,13 +57,13 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
 
 
 def resolve_history(name: str, zone: tzinfo | None, *, is_required: bool, live_hint: str) -> Path | None:
-    """Return `history_of` a cluster, or None if the command should connect instead.
+    """Return the cluster's journal path, or None if the command should connect to the live cluster instead.
 
     Args:
         name: A saved cluster's name, or addresses.
-        zone: The time zone for messages; None means local time.
+        zone: The time zone for messages, or None for local time.
         is_required: Whether a missing history is an error.
-        live_hint: The end of that error message, which says how to use the live cluster instead.
+        live_hint: Hint about using the live cluster, appended to the missing-history error.
 
     Raises:
         CommandError: The name is unknown, a required history is missing, or `history_of` fails.
@@ -69,7 +72,7 @@ def resolve_history(name: str, zone: tzinfo | None, *, is_required: bool, live_h
     try:
         parse_addresses("\n".join(texts))
     except AddressError:
-        return None  # connecting says what is wrong with it
+        return None  # the connection attempt reports the invalid address
     path = history_of(name, zone)
     if path is None and not (saved_id or source_of_scheme(name) or looks_like_address(name)):
         with suppress(SavedClusterError):

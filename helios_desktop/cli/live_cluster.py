@@ -1,4 +1,4 @@
-"""Runs a monitor for a command: until its time is over, the user stops it, or no connection can be made."""
+"""Run a live monitor for a CLI command until a time limit, a signal or a connection failure."""
 
 import asyncio
 import time
@@ -55,7 +55,7 @@ _EXIT_CODES: Final = {
 
 @dataclass(frozen=True)
 class LiveCluster:
-    """A cluster, and how to create its monitor, which passes all it receives to an appender if there is one."""
+    """A live cluster's configuration, clock and monitor factory. The factory takes an optional journal appender."""
 
     config: ClusterConfig
     now_ns: Callable[[], int]
@@ -64,11 +64,11 @@ class LiveCluster:
 
 @asynccontextmanager
 async def open_cluster(source: ResolvedSource, *, notifies: bool = False) -> AsyncIterator[LiveCluster]:
-    """Yield the live cluster of the command line. Raises `ResolveError` and `CommandError`.
+    """Yield the live cluster specified on the command line. Raises `ResolveError` or `CommandError`.
 
     Args:
         source: The command's SOURCE and its options.
-        notifies: Whether to send the cluster's alerts to the webhook and the command in the settings.
+        notifies: Whether to send alerts to the configured webhook and command.
     """
     settings = alert_settings(SettingsFile()) if notifies else None
     async with (
@@ -94,7 +94,7 @@ async def open_cluster(source: ResolvedSource, *, notifies: bool = False) -> Asy
 
 
 def alert_settings(file: SettingsFile) -> AlertSettings:
-    """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
+    """Load the alert settings. Raises `CommandError` if no webhook or command is configured."""
     settings, problems = file.read()
     if not channels_of(settings.alerts):
         message = f"No alert webhook or command is configured. Set one in the [alerts] section of {file.path}."
@@ -104,10 +104,13 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
 
 
 class Watch:
-    """Runs a monitor. `on_connected` is called once, after the first valid status.
+    """Runs a monitor for a command, handling signals, the time limit and connection failures.
 
-    `report` is called with a sentence if it starts during an outage, and later for each server that rejects the
-    connection. With `is_patient`, it also waits for an address that has never worked, and so may be mistyped.
+    Args:
+        monitor: A monitor that has not been started.
+        report: Called with a message if the cluster is down at startup, or a server later rejects the connection.
+        on_connected: Called once, after the first valid status.
+        is_patient: Whether to keep retrying an address that has never worked, even though it may be a typo.
     """
 
     def __init__(
@@ -134,28 +137,28 @@ class Watch:
 
     @property
     def has_seen_outage(self) -> bool:
-        """Whether the watch has started during an outage, and found nothing that the user must fix."""
+        """Whether the cluster was down at startup, with no error that requires user action."""
         return self._first_connection.outage is not None and self._first_connection.failure is None
 
     @property
     def is_stopping(self) -> bool:
-        """Whether the result has been decided."""
+        """Whether a stop has been requested or the monitor has failed."""
         return self._result.done()
 
     def stop(self, result: CommandResult) -> None:
-        """Stop with this result, unless the watch is stopping already."""
+        """Stop with the given result. Does nothing if already stopping."""
         if not self.is_stopping:
             self._result.set_result(result)
 
     async def run(self, for_s: float | None, *listeners: Listener) -> CommandResult:
-        """Run for `for_s` seconds, or until something stops it. `listeners` and `counters` get each observation.
+        """Run for `for_s` seconds or until stopped, passing each observation to `listeners` and `counters`.
 
-        Ctrl-C is a result, not an exception. Only a second Ctrl-C raises SystemExit.
+        The first Ctrl-C returns an `INTERRUPTED` result. A second Ctrl-C raises `SystemExit`.
         """
         with ExitStack() as listening:
             for listener in (*listeners, self.counters.count):
                 listening.callback(self._monitor.listen(listener))
-            await self._monitor.apply_seed_history()  # it does not count towards `for_s`
+            await self._monitor.apply_seed_history()  # not counted towards `for_s`
             return await self._run_live(for_s)
 
     async def _run_live(self, for_s: float | None) -> CommandResult:
@@ -192,7 +195,7 @@ class Watch:
             self._handle_refusals()
 
     def _handle_refusals(self) -> None:
-        """Report each rejection once, and stop if all servers wait for a login that nobody can give any more."""
+        """Report each rejection once. Stop if every server has rejected the credentials and they cannot be reloaded."""
         observers = self._monitor.state.active_observers
         for observer in observers:
             if needs_user(observer.connection.cause, has_worked=False):
@@ -230,7 +233,7 @@ class EventCounters:
         self._lost_connections = 0
 
     def count(self, observation: Observation, events: tuple[Event, ...]) -> None:
-        """Count an observation and its events. This is a listener of the monitor."""
+        """Count an observation and its events. Used as a monitor listener."""
         if is_message(observation):
             self._messages += 1
         for event in events:
@@ -240,7 +243,7 @@ class EventCounters:
                 self._since_ns += event.body.by_ns
 
     def summary(self) -> str:
-        """Return one line with the duration, the counters and the leader, then a line per gateway on data quality."""
+        """Format the duration, counters and leader on one line, followed by a data quality line per gateway."""
         now_ns = self._monitor.now_ns()
         state = self._monitor.state
         parts = [duration_text(now_ns - self._since_ns), plural(self._messages, "message")]
@@ -256,7 +259,7 @@ class EventCounters:
             parts.append(f"{state.health.leader} is leader in term {state.health.term}")
         elif state.leaderships:
             parts.append(f"{state.leaderships[-1].leader} was leader in term {state.leaderships[-1].term}")
-        # The state also contains outages from the demo's simulated past.
+        # Exclude outages from the demo's seeded history.
         if outages := [outage for outage in state.outages if (outage.ended_ns or now_ns) >= self._since_ns]:
             longest = max(outages, key=lambda outage: outage.weight)
             parts.append(longest.phrase + longest.among(outages))
@@ -264,12 +267,12 @@ class EventCounters:
             parts.append(f"{duration_text(without_data_ns)} without data")
 
         lines = ["helios-desktop: " + ", ".join(parts), *("  " + line for line in quality_lines(state))]
-        # A name with a line end must not create a line of its own.
+        # Escape newlines so that a name cannot inject extra lines.
         return "\n".join(map(escaped_line, lines))
 
 
 def exit_code_for(cause: Cause) -> ExitCode:
-    """Return the exit code if the first connection fails for this cause."""
+    """Map the cause of an initial connection failure to an exit code."""
     return _EXIT_CODES[failure_kind(cause)]
 
 
@@ -287,10 +290,10 @@ async def print_live(
     on_connected: Callable[[], None] = lambda: None,
     prints_summary: bool = False,
 ) -> int:
-    """Run `monitor` with a listener that writes lines. With `prints_summary`, end with message counts on `err`.
+    """Run `monitor` with a listener that prints to `out`, and return the exit code.
 
-    Returns the exit code. The command fails if the user must fix something before it can connect, or if there was
-    no status within `for_s`.
+    Fails if a connection error requires user action, or no status arrives within `for_s`. If `prints_summary` is set,
+    message counts are written to `err` at the end.
     """
     watch = Watch(monitor, partial(print_message, err), on_connected)
     output = Output(out, watch.stop)

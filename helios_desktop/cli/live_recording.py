@@ -1,4 +1,4 @@
-"""Records a live cluster in a file, for `record`, `export` and `report`."""
+"""Record a live cluster to a file. Shared by `record`, `export` and `report`."""
 
 import asyncio
 from collections.abc import Callable
@@ -26,18 +26,18 @@ from helios_system.tasks import Tasks
 PROGRESS_INTERVAL_S: Final = 1.0
 
 _NO_LIMITS: Final = RetentionLimits(age_s=float("inf"), size_bytes=2**62, free_bytes=0)
-"""Nothing is deleted from a recording that the user has asked for, even if the disk gets full."""
+"""Unlimited retention. Explicitly requested recordings are never pruned, even if the disk fills up."""
 
 
 @dataclass(frozen=True)
 class RecordingResult:
-    """How a recording ended.
+    """The outcome of a live recording.
 
     Attributes:
-        summary: The summary for the end of the command.
-        lost: How many observations could not be saved.
-        problem: Why recording stopped before the end; "" if it did not.
-        damaged_file: Where the file was moved that was damaged during the recording; None if there was none.
+        summary: Summary to print when the command exits.
+        lost: Number of observations that could not be saved.
+        problem: Reason that recording stopped early, or "".
+        damaged_file: Path that the file was moved to if it was corrupted while recording, otherwise None.
     """
 
     result: CommandResult
@@ -48,12 +48,12 @@ class RecordingResult:
 
     @property
     def is_complete(self) -> bool:
-        """Whether everything that was received is in the file."""
+        """Whether all received data was saved."""
         return not self.lost and not self.problem and self.damaged_file is None
 
     @property
     def missing_data(self) -> str:
-        """What is missing in the file, in a sentence or two; "" if it is complete."""
+        """A message describing the missing data, or "" if the recording is complete."""
         sentences = []
         if self.lost or self.problem:
             subject = (
@@ -89,21 +89,21 @@ async def create_recording(path: Path, config: ClusterConfig, now_ns: int, hint:
 async def record_live(
     cluster: LiveCluster, path: Path, *, for_s: float | None, hint: str, err: TextIO, is_patient: bool = False
 ) -> RecordingResult:
-    """Record in the new file `path` until the time is over, a signal arrives, or the first connection fails.
+    """Record to a new file until the time limit expires, a signal arrives or the initial connection fails.
 
-    Data is on the disk within a quarter of a second. If an outage lasts to the end, the file stays, and the result has
-    the error.
+    Data is written to disk within 250 ms. If the cluster is down throughout, the file is kept and the error is returned
+    in the result.
 
     Args:
         cluster: The cluster, from `open_cluster`.
         path: The file to create.
-        for_s: How long to record; None for no limit.
-        hint: A sentence that says what to do if the file cannot be written.
+        for_s: Recording duration, or None for no limit.
+        hint: Advice to show if the file cannot be written.
         err: The stream for progress and messages.
-        is_patient: Whether to also wait for an address that has never worked; see `Watch`.
+        is_patient: Whether to keep retrying an address that has never worked; see `Watch`.
 
     Raises:
-        CommandError: The file cannot be written, or the first connection fails. No new file is left.
+        CommandError: The file cannot be written, or the first connection fails. The new file is removed.
     """
     appender = await create_recording(path, cluster.config, cluster.now_ns(), hint)
     monitor = cluster.make_monitor(appender)
@@ -114,7 +114,7 @@ async def record_live(
         monitor, progress.print_message, on_connected=lambda: progress.print_message(connected), is_patient=is_patient
     )
 
-    display = Tasks()  # the recording continues without its progress
+    display = Tasks()  # a failure in the progress display must not stop the recording
     display.start(progress.run(), "progress")
     try:
         result = await watch.run(for_s, progress.count)
@@ -132,7 +132,7 @@ async def record_live(
 
 
 class _RecordingProgress:
-    """Shows the counters once per second on a terminal, and a message when the disk fails or works again."""
+    """Terminal progress display that updates once per second and reports disk failures and recoveries."""
 
     def __init__(self, appender: JournalAppender, now_ns: Callable[[], int], err: TextIO) -> None:
         self.line = ProgressLine(err)
@@ -145,18 +145,18 @@ class _RecordingProgress:
         self._problem = ""
 
     def count(self, _observation: Observation, events: tuple[Event, ...]) -> None:
-        """Count an observation and its events. This is a listener of the monitor."""
+        """Count an observation and its events. Used as a monitor listener."""
         self._observations += 1
         self._events += len(events)
 
     def print_message(self, message: str) -> None:
-        """Write a message on a line of its own."""
+        """Clear the progress line and print a message."""
         self.line.clear()
         print_message(self._err, message)
         self._err.flush()
 
     async def run(self) -> None:
-        """Update the line until cancelled."""
+        """Refresh the progress line until cancelled."""
         while True:
             self._update()
             await asyncio.sleep(PROGRESS_INTERVAL_S)

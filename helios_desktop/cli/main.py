@@ -1,4 +1,4 @@
-"""The commands of `helios-desktop`, and what surrounds each of them: signals, the log, and errors."""
+"""Command dispatch for `helios-desktop`, with shared signal handling, logging and error reporting."""
 
 import asyncio
 import logging
@@ -36,14 +36,17 @@ COMMANDS: Final = {
     "tail": "Print events in the terminal.",
     "trim": "Save part of a recording.",
 }
-"""Each is the `command` of the file with its name in `commands/`. With the summary here, `--help` loads none."""
+"""Subcommand summaries by name, kept here so that `--help` need not import the subcommands.
+
+Each subcommand is defined as `command` in `commands/<name>.py`.
+"""
 _SECRET_OPTIONS: Final = ("--password", "--token")
 
 _log = logging.getLogger(__name__)
 
 
 def load_command(name: str) -> click.Command:
-    """Import one of `COMMANDS`."""
+    """Import and return the named subcommand."""
     command: click.Command = import_module(f"helios_desktop.cli.commands.{name}").command
     return command
 
@@ -51,7 +54,7 @@ def load_command(name: str) -> click.Command:
 def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
     """Raise `click.UsageError` for mistakes that must be found before click parses the arguments."""
     if any(word.partition("=")[0] in _SECRET_OPTIONS for word in args):
-        # The errors of click could repeat the secret.
+        # Click's own error message could echo the secret.
         raise click.UsageError(
             "a password or token cannot be passed as an argument, because every user of this machine could read it: "
             "use HELIOS_PASSWORD or HELIOS_TOKEN, --password-file or --token-file, or the prompt."
@@ -60,9 +63,9 @@ def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
 
 
 class _Program(SectionedCommand, click.Group):
-    """Runs the command that the first argument names. Any other command line is that of the window."""
+    """Click group that falls back to launching the GUI if the first argument is not a subcommand."""
 
-    # WORKAROUND(click 8.5): a group cannot have an optional argument beside its subcommands.
+    # WORKAROUND(click 8.5): a group cannot have an optional argument alongside its subcommands.
     # Remove this dispatch when Click has default commands.
     allow_extra_args = False
     allow_interspersed_args = True
@@ -70,7 +73,7 @@ class _Program(SectionedCommand, click.Group):
     def make_context(
         self, info_name: str | None, args: list[str], parent: click.Context | None = None, **extra: Any
     ) -> click.Context:
-        """Parse the arguments, and return the context of the command or the window."""
+        """Parse the arguments and return the context for the subcommand or the default GUI command."""
         is_command = bool(args) and args[0] in self.commands
         command = load_command(args[0]) if is_command else self
         if not extra.get("resilient_parsing"):
@@ -83,7 +86,7 @@ class _Program(SectionedCommand, click.Group):
             return super().make_context(info_name, args, parent, **extra)
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments of the window. If that fails, suggest the command that the user may mean."""
+        """Parse the default command's arguments. On a usage error, suggest a misplaced or misspelled subcommand."""
         # Click empties the list while it parses.
         first = args[0] if args else ""
         misplaced = next((word for word in args if word in self.commands), "")
@@ -101,8 +104,8 @@ class _Program(SectionedCommand, click.Group):
             raise click.UsageError(f"“{first}” is not a command. Did you mean “{similar}”?", ctx) from error
 
     def invoke(self, ctx: click.Context) -> int:
-        """Run the command, and return its exit code. An error is logged, and printed as one sentence."""
-        # Recordings and exports describe a cluster. A chmod after creation would leave them readable for a moment.
+        """Run the command and return its exit code. Errors are logged and printed without a traceback."""
+        # Recordings and exports contain cluster details. Use a umask, since chmod would leave them briefly exposed.
         os.umask(0o077)
         reporter = ErrorReporter(lambda message: print_message(sys.stderr, message))
 
@@ -116,9 +119,9 @@ class _Program(SectionedCommand, click.Group):
                 _log.error("%s failed with exit code %d: %s", ctx.command_path, error.code, error)
                 print_message(sys.stderr, error)
                 return error.code
-            except KeyboardInterrupt:  # at the prompt for a password
+            except KeyboardInterrupt:  # at the password prompt
                 return ExitCode.INTERRUPTED
-            except Exception as error:  # noqa: BLE001 - the user gets a sentence, and the log the traceback
+            except Exception as error:  # noqa: BLE001 - print a short message and log the traceback
                 reporter.report(error)
                 return ExitCode.FAILURE
             finally:
@@ -153,10 +156,10 @@ program: Final = _Program(
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run `helios-desktop` and return its exit code. A signal and shell completion raise SystemExit."""
+    """Run `helios-desktop` and return its exit code. Signals and shell completion raise SystemExit."""
     arguments = sys.argv[1:] if arguments is None else arguments
     if list(arguments) not in (["--help"], ["-h"]):
-        from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - their rules would delay --help
+        from helios_desktop.plugins import register_plugins  # noqa: PLC0415 - would slow down --help
 
         register_plugins()
 

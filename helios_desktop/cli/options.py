@@ -1,4 +1,4 @@
-"""Options that several commands have, and the types of their values. Times and SOURCE have files of their own."""
+"""Shared Click options, parameter types and help formatting. See also `time_options` and `source_options`."""
 
 import math
 from collections.abc import Callable, Container, Sequence
@@ -14,10 +14,10 @@ Callback = Callable[..., Any]
 Decorator = Callable[[Callback], Callback]
 
 FILE: Final = click.Path(readable=False, path_type=Path)
-"""The path is not checked here: a file error has the exit code 1, and the command knows what to advise."""
+"""Unvalidated path type. Commands report file errors themselves, with exit code 1 and specific advice."""
 STANDARD_OUTPUT: Final = Path("-")
 LOG_LEVEL: Final = "helios_desktop.log_level"
-"""This is the key of `--log-level` in the `meta` of click's context."""
+"""Key for the `--log-level` value in Click's `Context.meta`."""
 _SECTIONS: Final = {
     "Options": "",
     "Login": "--user --password-file --token-file",
@@ -27,13 +27,13 @@ _SECTIONS: Final = {
     "TLS": "--ca-file --cert --key --tls-server-name --insecure-skip-tls-verify --allow-plain-text",
     "etcd": "--endpoints --metrics-port",
 }
-"""`--help` groups the options into these sections. The first has all others, which are the command's own."""
+"""Options by `--help` section. Unlisted options are command-specific and go in the first section."""
 _OF_CONNECTIONS: Final = range(ExitCode.CANNOT_CONNECT, ExitCode.NO_STATUS + 1)
 _HEALTH_CODES: Final = range(ExitCode.DEGRADED, ExitCode.HEALTH_UNKNOWN + 1)
 
 
 class EtcdOption(click.Option):
-    """An option that is only for etcd, although other commands have one of the same name for any cluster."""
+    """An option listed in the etcd section of `--help`, regardless of its name."""
 
 
 def _section_of(option: click.Parameter) -> str:
@@ -42,10 +42,10 @@ def _section_of(option: click.Parameter) -> str:
 
 
 class SectionedCommand(click.Command):
-    """A command whose help has its options in sections, those that most users need first."""
+    """Click command that groups its options into help sections, most commonly used first."""
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Write the subcommands, if there are any, and each section that has an option."""
+        """Write the subcommand list, if any, and each non-empty option section."""
         if isinstance(self, click.Group):
             self.format_commands(ctx, formatter)
         options = [option for option in self.get_params(ctx) if isinstance(option, click.Option)]
@@ -60,14 +60,14 @@ class SectionedCommand(click.Command):
 def command(
     name: str, *, without: Container[str] = (), reports_health: bool = False
 ) -> Callable[[Callback], click.Command]:
-    """Declare a command like `click.command`, and add `--log-level` and the exit codes that it can have.
+    """Declare a command like `click.command`, adding `--log-level` and a help epilog that lists its exit codes.
 
-    The function can be a coroutine function. It returns the exit code, or raises `CommandError` or `click.UsageError`.
+    The callback may be async. It must return an exit code, or raise `CommandError` or `click.UsageError`.
 
     Args:
-        name: The word on the command line.
-        without: The titles of the sections of shared options that the help leaves out.
-        reports_health: Whether the exit code can be the cluster's health.
+        name: The subcommand name.
+        without: Titles of option sections to hide from the help.
+        reports_health: Whether the exit code reflects cluster health.
     """
 
     def declare(callback: Callback) -> click.Command:
@@ -95,7 +95,7 @@ def command(
 
 
 def combined(decorators: Sequence[Decorator]) -> Decorator:
-    """Return one decorator for these options, which the help lists in this order."""
+    """Combine option decorators into one, preserving their order in the help."""
 
     def decorate(callback: Callback) -> Callback:
         for decorator in reversed(decorators):
@@ -105,11 +105,11 @@ def combined(decorators: Sequence[Decorator]) -> Decorator:
     return decorate
 
 
-# Types of values. Each raises `click.BadParameter`.
+# Parameter types. Each raises `click.BadParameter` for invalid input.
 
 
 def number(kind: Callable[[str], float], lowest: float, highest: float) -> Callable[[str], float]:
-    """Return the type of a number within limits. Unlike `click.FloatRange`, it refuses "nan"."""
+    """Return a parameter type for a number in an inclusive range. Unlike `click.FloatRange`, it rejects "nan"."""
 
     def parse(text: str) -> float:
         try:
@@ -124,7 +124,7 @@ def number(kind: Callable[[str], float], lowest: float, highest: float) -> Calla
 
 
 def names(example: str) -> Callable[[str], frozenset[str]]:
-    """Return the type of names that are separated by commas."""
+    """Return a parameter type for a comma-separated list of names."""
 
     def parse(text: str) -> frozenset[str]:
         found = frozenset(name.strip() for name in text.split(",")) - {""}
@@ -139,7 +139,7 @@ def names(example: str) -> Callable[[str], frozenset[str]]:
 
 
 def out(meaning: str, *, allows_dash: bool = False) -> Decorator:
-    """Return `--out FILE`, which is passed as `path`. With `allows_dash`, that can be `STANDARD_OUTPUT`."""
+    """Return the `--out FILE` option, passed as `path`. If `allows_dash` is set, "-" selects stdout."""
 
     def refuse_dash(context: click.Context, _option: click.Parameter, path: Path) -> Path:
         if path == STANDARD_OUTPUT and not (allows_dash or context.resilient_parsing):

@@ -1,4 +1,4 @@
-"""Output of the commands: lines, messages, and the progress of a long job."""
+"""CLI output helpers: buffered line output, status messages and progress display."""
 
 import asyncio
 import json
@@ -26,10 +26,10 @@ _JOB_ERRORS: Final = (RecordingError, ExportError, PatternError, CancelledError)
 
 
 class Output:
-    """Collects the lines of one turn of the event loop, and writes them together; at a prompt, after the answer.
+    """Buffered line writer that flushes once per event loop iteration.
 
-    After the first error, nothing more is written, and `on_closed` is called. A closed pipe is not a failure of the
-    command, but a full disk is.
+    After the first write error, it calls `on_closed` and discards further output. A broken pipe does not count as a
+    command failure, but a full disk does.
     """
 
     def __init__(self, stream: TextIO, on_closed: Callable[[CommandResult], None]) -> None:
@@ -39,7 +39,7 @@ class Output:
         self._is_closed = False
 
     def write(self, line: str) -> None:
-        """Write a line, given without its line end, at the end of this turn of the loop."""
+        """Queue a line, without its trailing newline, for the next flush."""
         if self._is_closed:
             return
         if not self._lines:
@@ -47,7 +47,7 @@ class Output:
         self._lines.append(line)
 
     def flush(self) -> None:
-        """Write the waiting lines now."""
+        """Write the buffered lines immediately."""
         if self._is_closed or not self._lines:
             return
         lines, self._lines = self._lines, []
@@ -57,14 +57,14 @@ class Output:
 
 
 def write_all(stream: TextIO, lines: Iterable[str]) -> None:
-    """Write these lines, given without their line ends. Raises `CommandError`, except for a closed pipe."""
+    """Write each line followed by a newline. Raises `CommandError` for write errors other than a broken pipe."""
     result = _write(stream, lines)
     if result is not None and result.error is not None:
         raise result.error
 
 
 def _write(stream: TextIO, lines: Iterable[str]) -> CommandResult | None:
-    """Write and flush the lines. If that fails, return how the command ends."""
+    """Write and flush the lines. Return None on success, or the result that the command should stop with."""
     try:
         is_open = write_output(stream, "".join(f"{line}\n" for line in lines))
     except OutputError as error:
@@ -79,12 +79,12 @@ def json_text(value: object, stream: TextIO) -> str:
 
 
 def print_message(stream: TextIO, message: object) -> None:
-    """Write a message of the program, which is not part of the command's output, to standard error."""
+    """Write a diagnostic message, prefixed with the program name. `stream` is normally stderr."""
     stream.write(f"helios-desktop: {message}\n")
 
 
 def print_ending(stream: TextIO, result: CommandResult) -> None:
-    """Write the error of a command that has stopped, or end the line with the ^C that a terminal shows."""
+    """Print a stopped command's error, or a newline after the terminal's ^C echo."""
     if result.error is not None:
         print_message(stream, result.error)
     elif result.reason is StopReason.INTERRUPTED and stream.isatty():
@@ -93,12 +93,12 @@ def print_ending(stream: TextIO, result: CommandResult) -> None:
 
 
 def has_colours() -> bool:
-    """Return whether standard output is a terminal whose user wants colours."""
+    """Return whether stdout is a terminal and `NO_COLOR` is unset or empty."""
     return sys.stdout.isatty() and not os.environ.get("NO_COLOR")
 
 
 class ProgressLine:
-    """The last line of a terminal, which is overwritten again and again. Other streams get nothing."""
+    """A status line that is updated in place. Does nothing if the stream is not a terminal."""
 
     def __init__(self, stream: TextIO) -> None:
         self._stream = unescaped(stream)
@@ -106,14 +106,14 @@ class ProgressLine:
         self._shown = ""
 
     def show(self, text: str) -> None:
-        """Replace the line."""
+        """Replace the progress line with `text`."""
         if self._is_terminal and text != self._shown:
             self._shown = text
             self._stream.write(CLEAR_LINE + escaped(text))
             self._stream.flush()
 
     def clear(self) -> None:
-        """Remove the line, so that the next message stands alone."""
+        """Erase the progress line so that other output can be printed."""
         if self._shown:
             self._shown = ""
             self._stream.write(CLEAR_LINE)
@@ -125,11 +125,11 @@ async def run_job(work: Callable[[Progress], T], activity: str, *, err: TextIO) 
 
     Args:
         work: Called with a progress callback (0 to 1).
-        activity: What the terminal shows before the percentage, like "writing".
+        activity: Label shown before the percentage, such as "writing".
         err: The stream for the progress line.
 
     Raises:
-        CommandError: `work` raised an error that has a sentence for the user, or was cancelled.
+        CommandError: `work` raised a user-facing error or was cancelled.
     """
     stopped: list[CommandResult] = []
     line = ProgressLine(err)
@@ -141,7 +141,7 @@ async def run_job(work: Callable[[Progress], T], activity: str, *, err: TextIO) 
         with caught_signals(stopped.append):
             return await run_with_progress(work, progress=show, should_stop=lambda: bool(stopped))
     except Exception as error:
-        # An interrupted job can fail in many ways. They all mean the same.
+        # Interrupting a job can cause various errors. Report them all as a cancellation.
         if stopped and isinstance(error, (CommandError, *_JOB_ERRORS)):
             raise CommandError(stopped[0].code, "Cancelled; no file was written.") from None
         if isinstance(error, _JOB_ERRORS):

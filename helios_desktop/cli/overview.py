@@ -25,9 +25,9 @@ MAX_INCIDENTS: Final = 10
 
 
 async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO) -> int:
-    """Run `monitor`, and write the status of the cluster. Returns the exit code.
+    """Run `monitor`, print a cluster overview and return the exit code.
 
-    There is a new paragraph if the headline, the verdict on writes, a member or an incident changes.
+    The overview is reprinted whenever the headline, write availability, a member or an incident changes.
     """
     incidents = dict[tuple[str, int], str]()
     _add_incidents(incidents, monitor.log.events(0))
@@ -44,12 +44,12 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO) -> int:
             health = state.health
             blind_spot = [f"  {escaped(health.blind_spot)}", ""] if health.blind_spot else []
             rows = [*_members(health, state), *blind_spot, *incidents.values()]
-            # Without the detail, whose durations change each second. A pause of the clients is no change either.
+            # Ignore the detail text, whose durations change every second, and pauses in client traffic.
             causes = [finding.cause for finding in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
             content = health.headline, writes, health.tolerance, causes, rows, tunnel_doubt(state.active_observers)
             if content != shown:
-                # Scripts take the first line of a paragraph for the headline.
+                # Scripts expect the headline on the first line of each paragraph.
                 heading = map(escaped_line, (health.headline, health.detail))
                 as_of = f"  as of {log_time_text(state.now_ns, None)}"
                 output.write("\n".join([*heading, as_of, "", *rows]).rstrip() + "\n")
@@ -61,7 +61,7 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO) -> int:
 
 
 def _add_incidents(lines: dict[tuple[str, int], str], events: Iterable[Event]) -> None:
-    """Keep one line for each of the latest incidents."""
+    """Update `lines` with one line per incident, keeping the latest `MAX_INCIDENTS`."""
     for event in events:
         if isinstance(event.body, Incident):
             row = incident_row(event.body, event.at_ns, is_open=True)
@@ -72,7 +72,7 @@ def _add_incidents(lines: dict[tuple[str, int], str], events: Iterable[Event]) -
 
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
-    """Return a line for each member, in the order of their names, and an empty line."""
+    """Return one line per member, sorted by name, followed by a blank line."""
     members = sorted(health.members.values(), key=lambda member: name_order(member.id))
     width = max((len(printable(member.id)) for member in members), default=0)
     return [f"  {printable(member.id):{width}}  {_member_status(member, state)}" for member in members] + [""]
@@ -86,7 +86,7 @@ def _member_status(member: MemberHealth, state: ClusterState) -> str:
     parts = [member.other_role or state.role_text(member.role)]
     if node is not None and not node.is_stale and node.term is not None:
         parts.append(f"term {node.term}")
-    # Without the number, which changes each second.
+    # Omit the exact lag, which changes every second.
     if node is not None and (node.lag or 0) >= HIGH_LAG:
         parts.append("behind")
     if label:

@@ -11,7 +11,7 @@ CLEAR_LINE: Final = "\r\x1b[K"
 
 
 def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Ask | None:
-    """Return the function that asks the user, or None without a terminal, and in a background job."""
+    """Return a password prompt callback, or None if there is no terminal or the process is in the background."""
     if terminal_in is None or terminal_out is None:
         return None
     if not (terminal_in.isatty() and terminal_out.isatty()) or is_in_background(terminal_in.fileno()):
@@ -20,7 +20,7 @@ def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Ask | 
 
 
 async def _ask_password(descriptor: int, out: TextIO, question: Question) -> str | None:
-    """Return the password, or None after an empty line or Ctrl-D."""
+    """Prompt for a password. Return None on empty input or Ctrl-D."""
     if is_in_background(descriptor):
         return None
     unescaped(out).write(CLEAR_LINE)

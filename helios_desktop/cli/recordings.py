@@ -1,4 +1,4 @@
-"""Shared by the commands that read or write a recording: its time range, and the check of a new file."""
+"""Time range resolution and output file checks for commands that read or write recordings."""
 
 from datetime import tzinfo
 from pathlib import Path
@@ -17,10 +17,10 @@ from helios_system.compat import join_command
 
 
 def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> TimeWindow:
-    """Return the times of `bounds` in this recording.
+    """Resolve `bounds` to absolute timestamps within the recording.
 
     Raises:
-        CommandError: The times are invalid, or there is no data in between.
+        CommandError: The range is invalid or contains no data.
         RecordingError: The file cannot be read.
     """
     with opened(path) as reader:
@@ -66,5 +66,5 @@ def check_new_file(path: Path, *, overwrites: bool) -> None:
 
 
 def print_saved(path: Path, manifest: Manifest, err: TextIO) -> None:
-    """Write how many events a new recording has."""
+    """Print the event count and path of a saved recording."""
     print_message(err, f"{plural(manifest.events, 'event')} in {path}")

@@ -1,7 +1,7 @@
-"""Ctrl-C, SIGTERM and SIGHUP end every command.
+"""SIGINT, SIGTERM and SIGHUP handling for CLI commands.
 
-By default a signal exits at once. A command that has something to finish asks for the first signal with
-`caught_signals`. If the process does not react within `EXIT_DEADLINE_S`, it ends without cleaning up.
+By default, a signal exits immediately. Commands that need a graceful shutdown intercept the first signal with
+`caught_signals`. If shutdown takes longer than `EXIT_DEADLINE_S`, the process exits without cleaning up.
 """
 
 import asyncio
@@ -19,17 +19,17 @@ _WAKE_UP_INTERVAL_S: Final = 0.2
 
 
 def exit_on_signals() -> AbstractContextManager[None]:
-    """Raise SystemExit for each of `exit_signals`, with its exit code."""
+    """Return a context manager that converts termination signals to `SystemExit` with the matching exit code."""
     return _signal_handlers(None)
 
 
 @contextmanager
 def caught_signals(on_signal: Callable[[CommandResult], None]) -> Iterator[None]:
-    """Call `on_signal` on the running loop for the first signal, with the result of a command that it stops.
+    """Intercept the first signal and call `on_signal` on the running loop with the matching `CommandResult`.
 
-    The block must then be left within `EXIT_DEADLINE_S`. A second Ctrl-C raises SystemExit.
+    The block must then exit within `EXIT_DEADLINE_S`. A second Ctrl-C raises `SystemExit`.
     """
-    # Not `loop.add_signal_handler`: signals must work even if the loop is blocked.
+    # Avoid `loop.add_signal_handler`: signals must work even if the loop is blocked.
     loop = asyncio.get_running_loop()
     timer: asyncio.TimerHandle
 
@@ -55,7 +55,7 @@ def _signal_handlers(on_first_signal: Callable[[CommandResult], object] | None) 
         nonlocal deadline, is_exiting
         result = CommandResult(StopReason.INTERRUPTED if number == signal.SIGINT else StopReason.TERMINATED)
         if signal.Signals(number).name == "SIGHUP":
-            # A closing terminal often sends it twice, and the files must still be finished.
+            # A closing terminal often sends SIGHUP twice. Ignore repeats so that files can be finalized.
             signal.signal(number, signal.SIG_IGN)
         if deadline is None:
             deadline = start_exit_deadline(result.code)
@@ -63,7 +63,7 @@ def _signal_handlers(on_first_signal: Callable[[CommandResult], object] | None) 
                 on_first_signal(result)
                 return
         elif number != signal.SIGINT:
-            return  # `timeout` sends SIGTERM twice, and the files must still be finished
+            return  # `timeout` sends SIGTERM twice; ignore the repeat so that files can be finalized
         is_exiting = True
         raise SystemExit(result.code)
 
@@ -71,7 +71,7 @@ def _signal_handlers(on_first_signal: Callable[[CommandResult], object] | None) 
     try:
         yield
     finally:
-        # On its way out, the interpreter waits for all threads, so the deadline is still needed then.
+        # Keep the deadline while exiting, because interpreter shutdown waits for all threads.
         if deadline is not None and not is_exiting:
             deadline.cancel()
         for number, handler in before.items():

@@ -1,4 +1,4 @@
-"""SOURCE and its options: a live cluster and how to log in, the demo cluster, or a recording."""
+"""Parse the SOURCE argument and related options, which select a live cluster, the demo or a recording."""
 
 import inspect
 import sys
@@ -44,16 +44,16 @@ SOURCE_HELP: Final = (
 )
 RECORDING_HELP: Final = "SOURCE can also be a recording."
 _FILE_SUFFIXES: Final = frozenset({".log", ".gz", ".xz", ".tar", ".tgz", ".txt", SUFFIX})
-"""A name that ends like this is not taken for a host if there is no such file."""
+"""Suffixes that mark SOURCE as a file rather than a hostname, even if the file does not exist."""
 _FILE_URL: Final = "file://"
 
 
 @dataclass(frozen=True)
 class ResolvedSource:
-    """What SOURCE and its options stand for: a cluster, a recording, a `helios://` link, or nothing.
+    """The parsed SOURCE argument and its options: a cluster, a recording, a `helios://` link or nothing.
 
     Attributes:
-        environment: Passwords and tokens from the environment, by the names of their variables.
+        environment: Passwords and tokens from the environment, keyed by variable name.
     """
 
     cluster: SourceOptions = field(default_factory=SourceOptions)
@@ -65,7 +65,7 @@ class ResolvedSource:
 
     @property
     def is_given(self) -> bool:
-        """Whether there is a recording or a cluster. A link does not count: the user decides what to do with it."""
+        """Whether a recording or cluster was specified. Links do not count, since they need user confirmation."""
         return self.recording is not None or self.cluster.is_given
 
     def with_history(
@@ -77,12 +77,13 @@ class ResolvedSource:
         is_required: bool = False,
         live_hint: str = "to record from now on, use --for 60",
     ) -> "tuple[ResolvedSource, TimeRange]":
-        """Replace a cluster with its history, unless `--for` asks for the future. Raises like `resolve_history`.
+        """Replace a cluster source with its recorded history, unless `--for` requests live data.
 
-        A missing history is an error if `is_required` or a time range is given. Its message ends with `live_hint`.
+        A missing history is an error if `is_required` or a time range is given. The message ends with `live_hint`.
+        See `resolve_history` for other errors.
 
         Returns:
-            The source and its range. In a history, a time like `12h` counts from now, and not from its end.
+            The source and time range. Relative times such as `12h` count back from now, not from the history's end.
         """
         if not self.cluster.name or for_s is not None:
             return self, bounds
@@ -110,12 +111,12 @@ class ResolvedSource:
             raise click.UsageError("--reanalyze works only with a recording; anything else gets the current rules.")
 
     async def resolve(self, saved_clusters: SavedClusters, secrets: Secrets, ask: Ask | None = None) -> ClusterConfig:
-        """Return the cluster, which is not the demo. Raises `ResolveError`.
+        """Resolve the cluster's addresses and credentials. Does not support the demo. Raises `ResolveError`.
 
         Args:
-            saved_clusters: The clusters that SOURCE can name.
-            secrets: The stored passwords and tokens.
-            ask: Asks for a missing password; None asks at the terminal.
+            saved_clusters: Saved clusters to look up SOURCE in.
+            secrets: Stored passwords and tokens.
+            ask: Callback that prompts for a missing password. Defaults to a terminal prompt.
         """
         return await resolve_cluster(
             self.cluster,
@@ -128,7 +129,7 @@ class ResolvedSource:
 
 @asynccontextmanager
 async def open_cluster_config(source: ResolvedSource) -> AsyncIterator[ClusterConfig]:
-    """Yield the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`."""
+    """Yield a live cluster's configuration, running the demo cluster if selected. Raises `ResolveError`."""
     if source.cluster.is_demo:
         async with demo_cluster(source.demo) as demo:
             yield demo.config()
@@ -142,7 +143,7 @@ async def open_cluster_config(source: ResolvedSource) -> AsyncIterator[ClusterCo
 
 
 def _complete(context: click.Context, _argument: click.Parameter, incomplete: str) -> list[CompletionItem]:
-    # The first word of the command line can also be a command.
+    # The first argument may also be a subcommand.
     return context.command.shell_complete(context, incomplete) or [CompletionItem(incomplete, type="file")]
 
 
@@ -153,7 +154,7 @@ def _check_count(context: click.Context, _argument: click.Parameter, names: tupl
     return names
 
 
-# Apart from SOURCE, --connect and --endpoints, each is named like a field of `SourceOptions` or `DemoOptions`.
+# Except for SOURCE, --connect and --endpoints, parameter names match the fields of `SourceOptions` or `DemoOptions`.
 _OPTIONS: Final = combined(
     [
         click.argument("names", metavar="[SOURCE]", nargs=-1, callback=_check_count, shell_complete=_complete),
@@ -173,22 +174,22 @@ _OPTIONS: Final = combined(
 
 
 def optional_source_argument(callback: Callback) -> Callback:
-    """Add SOURCE and its options to a command, and pass them as `source`. It can be a link, or be left out."""
+    """Add an optional SOURCE argument that also accepts links. The command receives it as `source`."""
     return _with_source(callback, lambda _source: None, f"{SOURCE_HELP} {RECORDING_HELP}")
 
 
 def source_argument(callback: Callback, explanation: str = f"{SOURCE_HELP} {RECORDING_HELP}") -> Callback:
-    """Add SOURCE and its options to a command, and pass them as `source`: a live cluster or a recording."""
+    """Add a SOURCE argument that accepts a live cluster or a recording. The command receives it as `source`."""
     return _with_source(callback, _require_source, explanation)
 
 
 def cluster_argument(callback: Callback) -> Callback:
-    """Add SOURCE and its options to a command, and pass them as `source`: a live cluster."""
+    """Add a SOURCE argument that accepts only a live cluster. The command receives it as `source`."""
     return _with_source(callback, _require_cluster, SOURCE_HELP)
 
 
 def recorder_argument(callback: Callback) -> Callback:
-    """Add SOURCE and its options to a command, and pass them as `source`: a recorder."""
+    """Add a SOURCE argument that identifies a recorder. The command receives it as `source`."""
     return _with_source(callback, _require_cluster, f"SOURCE is a recorder's address, or its saved name. {_LOGIN_HELP}")
 
 
@@ -213,21 +214,21 @@ def _with_source(callback: Callback, check: Callable[[ResolvedSource], None], ex
 
 
 def _pop_fields(values: dict[str, Any], options: type[SourceOptions | DemoOptions]) -> dict[str, Any]:
-    """Remove and return the values that are named like a field of `options`."""
+    """Pop and return the entries of `values` whose keys are fields of `options`."""
     return {option.name: values.pop(option.name) for option in fields(options) if option.name in values}
 
 
 def _source(
     names: Sequence[str], connect: str | None, access: SourceOptions, demo: DemoOptions | None
 ) -> ResolvedSource:
-    """Return what the values stand for. Raises `click.UsageError` for a combination that makes no sense."""
+    """Build a `ResolvedSource` from the parsed arguments. Raises `click.UsageError` for invalid combinations."""
     if names and connect is not None:
         raise click.UsageError("use either SOURCE or --connect, not both.")
     name = names[0] if names else connect
     if name is None:
         if access.is_demo and replace(access, allows_plain_text=False) != SourceOptions(is_demo=True):
             raise click.UsageError("--demo needs no authentication: leave out --user, the files and --tls-server-name.")
-        # The options of the demo are allowed without --demo: the window has a button that starts it.
+        # Demo options are allowed without --demo, because the demo can also be started from the GUI.
         return ResolvedSource(access, demo or DemoOptions())
 
     name = name.strip()
@@ -270,17 +271,17 @@ def _require_cluster(source: ResolvedSource) -> None:
 
 
 def _file_name(name: str) -> str:
-    """A desktop passes the file that it opens as a `file://` URL."""
+    """Convert a `file://` URL, as passed by desktop launchers, to a path. Return other names unchanged."""
     return unquote(name.removeprefix(_FILE_URL)) if name.startswith(_FILE_URL) else name
 
 
 def _is_file(name: str) -> bool:
-    """Return whether SOURCE names files, and not a cluster. A folder does not hide a cluster of the same name."""
+    """Return whether SOURCE refers to a file. A cluster takes precedence over a directory with the same name."""
     name = _file_name(name)
     if "://" in name or not name:
         return False
     path = Path(name)
-    with suppress(OSError, ValueError):  # too long for a file name, or with a null character
+    with suppress(OSError, ValueError):  # the name is too long or contains a null byte
         if path.suffix == RECORDING_SUFFIX or path.is_file():
             return True
         looks_like_file = name == "-" or "*" in name or path.root or name.startswith(("./", "../", ".\\", "..\\"))

@@ -1,6 +1,6 @@
-"""The options `--since`, `--until`, `--for` and `--utc`.
+"""The `--since`, `--until`, `--for` and `--utc` options.
 
-Their values are parsed in `core/recordings/time_parser.py`, because the window accepts the same times.
+Parsing is implemented in `core/recordings/time_parser.py`, which is shared with the GUI.
 """
 
 import sys
@@ -29,14 +29,14 @@ from helios_protocol.timestamps import DAY_NS, NS
 
 @dataclass(frozen=True)
 class TimeRange:
-    """A part of a recording: from `since` on, and before `until`. None means no limit."""
+    """A time range from `since` (inclusive) to `until` (exclusive). None means unbounded."""
 
     since: Instant | None = None
     until: Instant | None = None
 
     @property
     def is_open(self) -> bool:
-        """Whether there is no limit."""
+        """Whether the range is unbounded at both ends."""
         return self.since is None and self.until is None
 
 
@@ -44,7 +44,7 @@ WHOLE_RECORDING: Final = TimeRange()
 
 
 def instant(text: str) -> Instant:
-    """Parse a time like `2024-01-15T10:30:00Z`, `10:30`, or `30m` or `-30m` for that long before the end."""
+    """Parse a timestamp (`2024-01-15T10:30:00Z`), a time of day (`10:30`) or an offset from the end (`30m`, `-30m`)."""
     try:
         return parse_instant(text)
     except TimeParseError as error:
@@ -52,7 +52,7 @@ def instant(text: str) -> Instant:
 
 
 def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
-    """Like `resolve`, but print the day and the zone in which a time of day was read."""
+    """Resolve a time with `resolve`, and print the date and time zone assumed for a wall-clock time."""
     at_ns = resolve(given, first_ns, last_ns, zone)
     if isinstance(given, TimeOfDay | DateAndTime):
         name = "local time" if zone is None else zone
@@ -61,7 +61,7 @@ def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | No
 
 
 def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
-    """Return the time of `--since` for a cluster's history, whose end is now. Raises `click.UsageError`."""
+    """Resolve a time relative to now. Raises `click.UsageError` if it is invalid or in the future."""
     now_ns = time.time_ns()
     try:
         since_ns = resolve_aloud(since, now_ns - DAY_NS + 1, now_ns, zone)
@@ -73,7 +73,7 @@ def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
 
 
 def span_ns(text: str) -> int:
-    """Return the nanoseconds of a duration like `90` or `1h30m`."""
+    """Parse a duration such as `90` or `1h30m` into nanoseconds."""
     try:
         return parse_span(text)
     except TimeParseError as error:
@@ -81,17 +81,17 @@ def span_ns(text: str) -> int:
 
 
 def seconds(text: str) -> float:
-    """Return the seconds of a duration like `90` or `1h30m`."""
+    """Parse a duration such as `90` or `1h30m` into seconds."""
     return span_ns(text) / NS
 
 
 def for_s(meaning: str) -> Decorator:
-    """Return `--for S`, which is passed as `for_s`; None without it."""
+    """Return the `--for S` option, passed as `for_s` (None if omitted)."""
     return click.option("--for", "for_s", metavar="S", type=seconds, help=meaning)
 
 
 def utc(meaning: str) -> Decorator:
-    """Return `--utc`, which is passed as `zone`; None means local time."""
+    """Return the `--utc` option, passed as `zone` (None for local time)."""
 
     def zone(_context: click.Context, _option: click.Parameter, is_utc: bool) -> tzinfo | None:
         return UTC if is_utc else None
@@ -109,7 +109,7 @@ _until: Final = click.option("--until", metavar="T", type=instant, help="End, wr
 
 
 def since_until(callback: Callback) -> Callback:
-    """Add `--since` and `--until` to a command, and pass them as the `TimeRange` `bounds`."""
+    """Add `--since` and `--until` to a command, which receives them as a `TimeRange` named `bounds`."""
 
     @wraps(callback)
     def with_bounds(since: Instant | None, until: Instant | None, **values: Any) -> Any:

@@ -1,4 +1,4 @@
-"""The headless tour of `make demo`: a failover of the demo cluster, an export and a screenshot."""
+"""Headless tour for `make demo`: trigger a failover, export the timeline and take a screenshot."""
 
 import asyncio
 import sys
@@ -32,7 +32,7 @@ from helios_system.tasks import in_background
 
 OUTPUT_FOLDER: Final = Path("build", "demo")
 STEP_TIMEOUT_S: Final = 180.0
-"""A step normally takes seconds. The limit is generous, so that a busy machine only slows the tour down."""
+"""Timeout per tour step. Steps normally take seconds; the margin allows for heavily loaded machines."""
 
 _POLL_INTERVAL_S: Final = 0.2
 _DISK_HINT: Final = "Free some disk space, or choose another folder with TMPDIR."
@@ -43,7 +43,7 @@ async def run_tour(options: DemoOptions, *, qt_problem: str, out: TextIO, err: T
 
     Args:
         options: The demo cluster's options.
-        qt_problem: Why Qt cannot render offscreen, which skips the screenshot; "" if it can.
+        qt_problem: Reason that Qt cannot render offscreen, or "". If set, the screenshot is skipped.
         out: The stream for the tour.
         err: The stream for the export's progress.
 

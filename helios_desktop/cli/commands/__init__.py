@@ -1,1 +1,1 @@
-"""One file per command. `cli/main.py` imports only the command that is run."""
+"""Subcommands of `helios-desktop`, one per module, imported lazily by `cli/main.py`."""

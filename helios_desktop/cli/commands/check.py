@@ -1,4 +1,4 @@
-"""`helios-desktop check`: tests the connection to a cluster step by step."""
+"""`helios-desktop check`: test the connection to a cluster step by step."""
 
 import asyncio
 import sys
@@ -35,15 +35,16 @@ from helios_system.tasks import in_background
 from helios_system.timeouts import wait_at_most
 
 CLOSE_TIMEOUT_S: Final = 4.0
-"""An interrupted check gets this long to close its connection."""
+"""Timeout for closing the connection after an interrupt."""
 
 
 @dataclass(frozen=True)
 class CheckCommandOptions:
-    """Options of `check`. It counts the received types of messages for `watch_s` seconds.
+    """Options for `check`.
 
     Attributes:
-        compares_data: Also compare the data of all members, which reads their whole databases.
+        watch_s: Time to spend counting incoming messages by type.
+        compares_data: Whether to also compare data across members, which makes each read its entire database.
     """
 
     watch_s: float = WATCH_S
@@ -72,7 +73,7 @@ class CheckCommandOptions:
 async def command(*, source: ResolvedSource, watch_s: float, as_json: bool, compares_data: bool) -> int:
     """Test the connection to a cluster step by step."""
     options = CheckCommandOptions(watch_s, as_json, compares_data)
-    # It also works without credentials, up to the step that needs them.
+    # Credentials are optional: the check runs up to the first step that requires them.
     async with open_cluster_config(source) as config:
         return await check_all(config, options, now_ns=make_clock(), out=sys.stdout, err=sys.stderr)
 
@@ -80,7 +81,7 @@ async def command(*, source: ResolvedSource, watch_s: float, as_json: bool, comp
 async def check_all(
     config: ClusterConfig, options: CheckCommandOptions, *, now_ns: Callable[[], int], out: TextIO, err: TextIO
 ) -> int:
-    """Check all gateways of `config`, one after the other, and write one line per step to `out`.
+    """Check each gateway in `config` in turn, writing one line per step to `out`.
 
     Returns the exit code for the first step that failed. Ctrl-C stops the check and closes its connection.
     """
@@ -122,7 +123,7 @@ async def _check_gateways(
                 if result.outcome is Outcome.FAILED:
                     has_failed = True
                 if result.outcome is Outcome.FAILED and code is ExitCode.SUCCESS:
-                    # Whatever the cause is, the connection worked if only the status is missing.
+                    # Reaching the status step means that the connection worked, regardless of the cause.
                     is_connected = result.step is CheckStep.STATUS
                     code = ExitCode.NO_STATUS if is_connected else exit_code_for(result.cause)
 

@@ -1,4 +1,4 @@
-"""`helios-desktop doctor`: checks this machine, or sends a test alert."""
+"""`helios-desktop doctor`: check the local installation, or send a test alert."""
 
 import sys
 from collections.abc import Coroutine
@@ -31,14 +31,14 @@ _DIAGNOSTIC_NAME_WIDTH: Final = max(len(diagnostic_name(step)) for step in Diagn
 )
 def command(*, as_json: bool, sends_test_alert: bool) -> int | Coroutine[Any, Any, int]:
     """Check the libraries and the settings on this machine."""
-    # This is no coroutine function, because the check of Qt runs a loop of its own.
+    # Not async, because the Qt check runs its own event loop.
     if sends_test_alert:
         return send_test_alert(SettingsFile(), as_json=as_json, out=sys.stdout)
     return doctor(SettingsFile(), SavedClusters(), as_json=as_json, out=sys.stdout)
 
 
 def doctor(settings: SettingsFile, saved_clusters: SavedClusters, *, as_json: bool, out: TextIO) -> int:
-    """Check this machine and write one line per step to `out`. Returns the exit code, which is 1 if a step failed."""
+    """Run the diagnostics, print one line per step, and return the exit code (1 if any step failed)."""
     code = ExitCode.SUCCESS
     for result in examine(settings, saved_clusters):
         if result.outcome is Outcome.FAILED:
@@ -50,9 +50,9 @@ def doctor(settings: SettingsFile, saved_clusters: SavedClusters, *, as_json: bo
 
 
 async def send_test_alert(file: SettingsFile, *, as_json: bool, out: TextIO) -> int:
-    """Send a test alert to the channels in the settings, and write one line per channel to `out`.
+    """Send a test alert to each configured channel and write the results to `out`.
 
-    Returns the exit code, which is 1 if a channel failed. Raises `CommandError` if no channel is set.
+    Returns the exit code, which is 1 if a channel failed. Raises `CommandError` if no channel is configured.
     """
     results = await send_test(alert_settings(file))
     for result in results:

@@ -1,4 +1,4 @@
-"""`helios-desktop export`: saves the timeline of a recording or a live cluster in a file."""
+"""`helios-desktop export`: export the timeline of a recording or a live cluster to a file."""
 
 import sys
 import tempfile
@@ -39,11 +39,11 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 
 @dataclass(frozen=True)
 class ExportedPart:
-    """The part of a recording that `export` or `report` writes.
+    """The recording and time range that `export` or `report` operates on.
 
     Attributes:
-        is_complete: False if data was lost, or recording was stopped before the requested time was over.
-        code: The exit code of the command, if the file can be written.
+        is_complete: False if data was lost or recording stopped early.
+        code: Exit code to return if the output is written successfully.
     """
 
     path: Path
@@ -54,17 +54,17 @@ class ExportedPart:
 
 @dataclass(frozen=True)
 class ExportOptions:
-    """Options of `export` and `report`.
+    """Options for `export` and `report`.
 
     Attributes:
-        for_s: How long to record a live cluster.
-        types: Which types of events to write; None means all.
-        zone: The time zone; None means local time.
-        has_periodic: Whether `export` includes periodic messages. It does anyway if `types` names them, and as raw
-            frames.
-        kinds: The kinds of rows, as the chips of the timeline would select them.
-        text: A valid text for the timeline's filter.
-        reanalyzes: Whether the events of a recording are derived again, by the current rules.
+        for_s: Recording duration for a live cluster.
+        types: Event types to include, or None for all.
+        zone: Time zone, or None for local time.
+        has_periodic: Whether `export` includes periodic messages. They are always included in raw frame exports, or if
+            listed in `types`.
+        kinds: Row kinds to include, equivalent to the timeline's filter chips.
+        text: A validated timeline filter expression.
+        reanalyzes: Whether to regenerate the recording's events with the current rules.
     """
 
     path: Path
@@ -109,7 +109,7 @@ def _check_filter(_context: click.Context, _option: click.Parameter, text: str) 
 
 
 def _filter_of(part: ExportedPart, options: ExportOptions) -> EventFilter:
-    """Return the filter of `--text`, in which other options replace types and times. Raises `CommandError`."""
+    """Build the event filter from `--text`, overridden by `--type`, `--since` and `--until`. Raises `CommandError`."""
     times = resolve_range(part.path, part.bounds, options.zone)
     with opened(part.path) as reader:
         data_ns = reader.span_ns() or (0, 0)
@@ -127,7 +127,7 @@ def _filter_of(part: ExportedPart, options: ExportOptions) -> EventFilter:
 
 
 def _choose_format(name: str | None, path: Path) -> Format:
-    """Return the format with this name, or else that of the file's suffix. Raises `click.UsageError`."""
+    """Return the named format, or infer it from the file extension. Raises `click.UsageError`."""
     if name is not None:
         return _FORMAT_NAMES[name]
     chosen = format_of(path, Format.EVENTS)
@@ -176,7 +176,7 @@ async def command(*, source: ResolvedSource, file_format: str | None, bounds: Ti
 
 @asynccontextmanager
 async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIterator[Path | LiveCluster]:
-    """Open the recording or the live cluster. Raises `click.UsageError` if the options do not fit it."""
+    """Open the recording or live cluster. Raises `click.UsageError` for options that do not apply to it."""
     source.check_reanalyze(reanalyzes=options.reanalyzes)
     source.check_times(options.bounds, options.for_s)
     if source.recording is None:
@@ -185,7 +185,7 @@ async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIt
         async with open_cluster(source) as cluster:
             yield cluster
         return
-    # Analyzing can take minutes, and afterwards only the copy is known.
+    # Validate --out first: reanalysis can take minutes, and later checks only see the copy's path.
     if options.reanalyzes and options.path != shared.STANDARD_OUTPUT:
         check_new_file(options.path, overwrites=True)
         if options.path.resolve() == source.recording.resolve():
@@ -197,7 +197,7 @@ async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIt
 async def export(
     source: Path | LiveCluster, options: ExportOptions, file_format: Format, *, now_ns: Callable[[], int], err: TextIO
 ) -> int:
-    """Save the rows of `source` in a file, and return the exit code. Raises `CommandError`."""
+    """Export the timeline of `source` and return the exit code. Raises `CommandError`."""
     types = options.types or parse_filter(options.text).types
     is_default = file_format.has_rows and not options.kinds and types is None
     kinds = options.kinds if file_format.has_rows else options.kinds or ALL_KINDS
@@ -224,7 +224,7 @@ async def export(
 
 @contextmanager
 def output_file(path: Path) -> Iterator[Path]:
-    """Yield the file to write for `--out`. For standard output it is temporary, and is printed once it is whole.
+    """Yield the output path for `--out`. For stdout, this is a temporary file that is printed when complete.
 
     Raises:
         CommandError: The file or the output cannot be written.
@@ -235,7 +235,7 @@ def output_file(path: Path) -> Iterator[Path]:
         return
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         yield (target := Path(folder, "output"))
-        # Only a spreadsheet needs the byte order mark, and it would confuse other programs.
+        # Strip the BOM, which only spreadsheets need and which confuses other tools.
         with target.open(encoding="utf-8-sig") as file:
             while lines := file.readlines(_PRINTED_AT_ONCE):
                 write_all(sys.stdout, (line.removesuffix("\n") for line in lines))
@@ -243,10 +243,10 @@ def output_file(path: Path) -> Iterator[Path]:
 
 @asynccontextmanager
 async def recorded_part(source: Path | LiveCluster, options: ExportOptions, err: TextIO) -> AsyncIterator[ExportedPart]:
-    """Yield what is to be written. A live cluster is recorded first, and its summary is printed afterwards.
+    """Yield the recording and time range to export. Raises `CommandError`.
 
-    While it records, Ctrl-C stops that early, and what was recorded is saved; a second Ctrl-C cancels the command.
-    Raises `CommandError`.
+    A live cluster is first recorded to a temporary file, and a summary is printed on exit. Ctrl-C stops recording
+    early and exports the data collected so far. A second Ctrl-C cancels the command.
     """
     warn_of_unknown_types(options.types, err, is_live=isinstance(source, LiveCluster))
     if isinstance(source, Path):

@@ -1,4 +1,4 @@
-"""`helios-desktop fetch`: saves what a gateway has recorded of a cluster, also while the cluster is down."""
+"""`helios-desktop fetch`: download a cluster's history from a recorder, even while the cluster is down."""
 
 import asyncio
 import sys
@@ -41,7 +41,7 @@ from helios_protocol.timestamps import DAY_NS
 
 @dataclass(frozen=True)
 class FetchOptions:
-    """Options of `fetch`. Times are those of the gateway's recording."""
+    """Options for `fetch`. Times refer to the recorder's timestamps."""
 
     path: Path
     bounds: TimeRange = WHOLE_RECORDING
@@ -79,9 +79,9 @@ async def command(
 
 
 async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callable[[], int], err: TextIO) -> int:
-    """Save a part of the gateway's recording as a new one, by default the last day. Returns the exit code.
+    """Download a time range (by default, the last day) to a new recording and return the exit code.
 
-    If it is interrupted, nothing is saved. Raises `CommandError`.
+    Nothing is saved if the download is interrupted. Raises `CommandError`.
     """
     path = options.path
     at_ns = now_ns()
@@ -104,7 +104,7 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
 async def _fetch_until_signal(
     config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, path: Path, err: TextIO
 ) -> list[Path]:
-    """Return one recording per hour with data. Raises `CommandError`."""
+    """Run `_fetch_all`, converting signals, errors and an empty result to `CommandError`."""
     stopped: list[CommandResult] = []
     line = ProgressLine(err)
     fetching = asyncio.create_task(_fetch_all(config, since_ns, until_ns, folder, line), name="fetch")
@@ -136,9 +136,9 @@ async def _fetch_until_signal(
 
 
 def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
-    """Return the first and the last time to fetch. Raises `TimeParseError`.
+    """Resolve the time range to fetch. Raises `TimeParseError`.
 
-    Without a date, `until` is the last such time before now, and `since` the last one before `until`.
+    A time without a date resolves to its most recent occurrence: before now for `until`, before `until` for `since`.
     """
 
     def find(instant: Instant, before_ns: int) -> int:
@@ -154,7 +154,7 @@ def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
 async def _fetch_all(
     config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
 ) -> list[Path]:
-    """Download one recording per hour with data into `folder`. Raises `CallError`, `RecordingError` and OSError."""
+    """Download each non-empty hour to a file in `folder`. Raises `CallError`, `RecordingError` or `OSError`."""
     source = SOURCES[config.address.source]
     if not isinstance(source, GatewaySource):
         raise CallError(Failure(Cause.NOT_FOUND))

@@ -1,4 +1,4 @@
-"""`helios-desktop incidents`: what went wrong in a cluster."""
+"""`helios-desktop incidents`: list recorded incidents, or follow them live."""
 
 import sys
 from collections.abc import Callable, Iterable, Iterator
@@ -40,7 +40,7 @@ from helios_protocol.timestamps import NS
 
 @dataclass(frozen=True)
 class IncidentsOptions:
-    """Options of `incidents`. `for_s` is for a live cluster."""
+    """Options for `incidents`. `for_s` applies only to live clusters."""
 
     as_json: bool = False
     for_s: float | None = None
@@ -85,13 +85,13 @@ async def command(
 async def print_incidents(
     monitor: Monitor, options: IncidentsOptions, *, out: TextIO, err: TextIO, colour: bool
 ) -> int:
-    """Run `monitor`, and write a line when an incident begins, changes or is over. Returns the exit code."""
+    """Run `monitor`, printing a line whenever an incident starts, changes or is resolved. Returns the exit code."""
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
 
     printed: dict[str, tuple[str, Severity]] = {}
 
     def is_new(event: Event, incident: Incident) -> bool:
-        """Return False for a change that its line would not show, or that the line of the end will."""
+        """Return whether to print this update. Skip duplicates and changes that the resolution message will cover."""
         said = incident.sentence, incident.severity
         if event.type == "incident_changed" and (incident.back_ns or printed.get(incident.subject) == said):
             return False
@@ -119,7 +119,7 @@ async def print_incidents(
 async def incidents_of_recording(
     path: Path, options: IncidentsOptions, *, out: TextIO, err: TextIO, colour: bool
 ) -> int:
-    """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
+    """Print a recording's incidents, oldest first, and return the exit code. Raises `CommandError`."""
 
     def read(progress: Progress) -> tuple[list[IncidentRow], RangeChecks | None]:
         within = resolve_range(path, options.bounds, None)
@@ -157,7 +157,7 @@ def _formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[Inciden
 
 
 def _record(row: IncidentRow) -> dict[str, object]:
-    """Return the incident as a JSON object. Its keys are a contract. `until` is null if the end is unknown."""
+    """Return the incident as a JSON object. Scripts depend on the keys. `until` is null if the end is unknown."""
     return {
         "type": "incident",
         "severity": row.severity.name.lower(),

@@ -1,4 +1,4 @@
-"""`helios-desktop record`: records a live cluster in a file."""
+"""`helios-desktop record`: record a live cluster to a file."""
 
 import sys
 from collections.abc import Sequence
@@ -38,7 +38,7 @@ from helios_desktop.core.system.files import move_existing, remove, restore_move
 
 @dataclass(frozen=True)
 class RecordOptions:
-    """Options of `record`. If `for_s` is None, it records until it is stopped."""
+    """Options for `record`. If `for_s` is None, recording continues until interrupted."""
 
     path: Path
     for_s: float | None = None
@@ -57,23 +57,23 @@ async def command(*, source: ResolvedSource, path: Path, overwrites: bool, for_s
 
 
 async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> int:
-    """Record `cluster` in a file until the time is over, Ctrl-C or SIGTERM. All messages go to `err`.
+    """Record `cluster` to a file until the time limit, Ctrl-C or SIGTERM, and return the exit code.
 
-    If this process is killed, the file can be read as it is. If the user must fix something before it can connect, no
-    file is created, and an existing one stays. Returns the exit code. Raises `CommandError`.
+    The file remains readable even if the process is killed. If connecting fails with an error that requires user
+    action, no file is created and any existing file is preserved. Messages go to `err`. Raises `CommandError`.
     """
     path = options.path
     check_new_file(path, overwrites=options.overwrites)
     try:
         old = move_existing(path)
-    except OSError as error:  # as on Windows, while another program reads it
+    except OSError as error:  # e.g. on Windows, if another process has the file open
         raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
 
     try:
         hint = "Choose another file name or folder."
         recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err, is_patient=True)
         if old is not None and recorded.result.error is not None:
-            remove(path)  # failed attempts are not worth more than the earlier recording
+            remove(path)  # do not replace the previous recording with a log of failed connection attempts
             raise recorded.result.error
         err.write(f"{recorded.summary}\n")
         manifest = _finish_file(path, recorded, err)
@@ -95,7 +95,9 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
 
 
 def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest:
-    """Add the manifest, and merge SQLite's extra files into the recording. Both are optional for reading it.
+    """Write the manifest and merge SQLite's sidecar files into the recording.
+
+    Both steps are best effort, since the recording is readable without them.
 
     Raises `CommandError` if the recording cannot be read.
     """
@@ -117,7 +119,7 @@ def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest
 
 
 def _missing_data(path: Path, recorded: RecordingResult, gaps: Sequence[MissingSpan]) -> list[str]:
-    """Return sentences about what is missing in the recording, and how to find it; none if it is complete."""
+    """Return messages describing any missing data and how to recover it."""
     sentences = [] if recorded.is_complete else [recorded.missing_data]
     if recorded.damaged_file is not None:
         sentences.append(f"The damaged file is now {recorded.damaged_file}. {recovery_advice(recorded.damaged_file)}")

@@ -1,4 +1,4 @@
-"""`helios-desktop report`: saves an incident report of a recording or a live cluster."""
+"""`helios-desktop report`: generate an HTML incident report from a recording or a live cluster."""
 
 import sys
 from functools import partial
@@ -36,7 +36,7 @@ async def command(*, source: ResolvedSource, bounds: TimeRange, **values: Any) -
 
 
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
-    """Save the incident report of `source`, and return the exit code. Raises `CommandError`."""
+    """Write an incident report for `source` and return the exit code. Raises `CommandError`."""
 
     def write(part: ExportedPart, target: Path, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)

@@ -21,7 +21,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped_line
 
 TIMEOUT_S: Final = 20.0
-"""Time limit without `--wait`. It lets a connection attempt time out, and the health rules confirm the fault."""
+"""Time limit without `--wait`. Long enough for a connection attempt to time out and the rules to confirm the fault."""
 
 _EXIT_CODES: Final = {
     Health.HEALTHY: ExitCode.SUCCESS,
@@ -59,7 +59,7 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
 
     Args:
         monitor: A monitor that has not been started.
-        wait_s: How long to wait for the cluster to be ready; None to report its current health.
+        wait_s: Maximum time to wait for the cluster to be ready, or None to report its current health.
         as_json: Whether to print a JSON object instead of text.
         out: The stream for the result.
         err: The stream for messages.

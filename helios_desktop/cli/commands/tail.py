@@ -1,4 +1,4 @@
-"""`helios-desktop tail`: the events of a live cluster or a recording, one line per event."""
+"""`helios-desktop tail`: print events from a live cluster or a recording, one per line."""
 
 import sys
 from collections.abc import Callable, Generator, Iterator
@@ -37,13 +37,13 @@ from helios_protocol.message_types import PERIODIC_TYPES
 
 @dataclass(frozen=True)
 class TailOptions:
-    """Options of `tail`.
+    """Options for `tail`.
 
     Attributes:
-        is_raw: Write the received messages unchanged.
-        events: Which events to write; it has no time limits.
-        for_s: Stop after this many seconds; None means never.
-        bounds: Which part of a recording to write.
+        is_raw: Whether to print received messages verbatim.
+        events: Event filter, excluding the time range.
+        for_s: Time limit in seconds, or None to run indefinitely.
+        bounds: Time range to print from a recording.
     """
 
     as_json: bool = False
@@ -101,7 +101,7 @@ async def command(
     severities = None
     if severity is not None:
         severities = frozenset(level for level in Severity if level >= Severity[severity.upper()])
-    # Periodic messages are of the lowest severity, so a higher one leaves them out anyway.
+    # Periodic messages have the lowest severity, so a higher threshold already excludes them.
     hides_periodic = not (has_periodic or is_raw) and types is None and severity in (None, "info")
     events = EventFilter(
         types=types,
@@ -137,7 +137,7 @@ async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: Text
         options.for_s,
         out=line_stream(out, as_json=options.as_json, colour=colour, is_raw=options.is_raw),
         err=err,
-        # Not at the start, so that a failed connection is the only message.
+        # Warn only after connecting, so that a connection error is the only message printed.
         on_connected=partial(_warn_of_omissions, options, err),
         prints_summary=True,
     )
@@ -151,7 +151,7 @@ def _warn_of_omissions(options: TailOptions, err: TextIO) -> None:
 def _event_listener(output: Output, format_line: Callable[[Event], str], events: EventFilter) -> Listener:
     def listener(_observation: Observation, new_events: tuple[Event, ...]) -> None:
         for event in new_events:
-            # An event that completes an earlier one has no line of its own.
+            # Skip events that only complete an earlier event.
             if event.completes is None and _admits(events, event):
                 output.write(format_line(event))
 
@@ -162,7 +162,7 @@ def _raw_listener(output: Output, events: EventFilter, *, is_terminal: bool) -> 
     def listener(observation: Observation, new_events: tuple[Event, ...]) -> None:
         if not is_message(observation):
             return
-        # Without a filter, messages without any event are written as well.
+        # Without a filter, also print messages that produced no events.
         if events == EVERYTHING or any(_admits(events, event) and not event.is_derived for event in new_events):
             output.write(raw_line(observation, is_terminal=is_terminal))
 
@@ -187,14 +187,14 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
 
     with caught_signals(stopped.append), closing(blocks):
         try:
-            # Each block is read in a thread, so that a signal or a closed pipe stops the command at any time.
+            # Read in a thread to stay responsive to signals and a closed pipe.
             while not stopped and (block := await in_thread(next_block, is_stopped)) is not None:
                 for line in block:
                     output.write(line)
                 output.flush()
         except (RecordingError, CommandError, CancelledError) as error:
             output.flush()
-            if not stopped:  # otherwise the error is only that reading was interrupted
+            if not stopped:  # ignore errors caused by the interruption itself
                 raise error if isinstance(error, CommandError) else CommandError(ExitCode.FAILURE, str(error)) from None
 
     result = stopped[0] if stopped else CommandResult(StopReason.FINISHED)
@@ -207,12 +207,12 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
 
 
 def _line_blocks(path: Path, options: TailOptions, out: TextIO, *, colour: bool) -> Generator[list[str]]:
-    """Yield the lines in blocks. Raises `RecordingError` and `CommandError`."""
+    """Yield a recording's output lines in batches. Raises `RecordingError` or `CommandError`."""
     times = resolve_range(path, options.bounds, None)
     with opened(path) as reader, reader.snapshot():
         search = Search(reader, replace(options.events, since_ns=times.since_ns, until_ns=times.until_ns))
         if options.is_raw:
-            # Without a filter, messages without any event are written as well.
+            # Without a filter, also print messages that produced no events.
             blocks = search.observations() if options.events == EVERYTHING else _observations_of_events(search)
             for observations in blocks:
                 yield [

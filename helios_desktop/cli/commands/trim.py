@@ -1,4 +1,4 @@
-"""`helios-desktop trim`: saves a part of a recording."""
+"""`helios-desktop trim`: copy a time range from a recording to a new file."""
 
 import sys
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ from helios_desktop.core.system.threads import Progress
 
 @dataclass(frozen=True)
 class TrimOptions:
-    """Options of `trim`: save `bounds` of `recording` in `path`."""
+    """Options for `trim`. `recording` is the input file and `path` is the output file."""
 
     recording: Path
     path: Path
@@ -58,7 +58,7 @@ async def command(*, bounds: TimeRange, last_ns: int | None, **values: Any) -> i
 
 
 async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
-    """Save part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
+    """Copy the selected time range to a new recording and return the exit code. Raises `CommandError`."""
     path = options.recording
     check_new_file(options.path, overwrites=options.overwrites)
 

@@ -1,4 +1,4 @@
-"""`helios-desktop [SOURCE]`: opens the window, or shows the cluster in the terminal if there can be no window."""
+"""`helios-desktop [SOURCE]`: launch the GUI, falling back to terminal output if it is unavailable."""
 
 import difflib
 import gc
@@ -90,14 +90,14 @@ def command(
       helios-desktop export prod --out night.csv  what the window recorded
       helios-desktop etcd://10.0.0.1:2379         a live etcd
     """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
-    # It returns the exit code of the window, or the coroutine that shows `source` in the terminal instead.
+    # Returns the GUI's exit code, or a coroutine for the terminal fallback.
     if screenshot is None and (after_s is not None or size is not None):
         raise click.UsageError("--after and --size work only with --screenshot FILE.")
     if screenshot is not None and not source.is_given:
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
     source.check_reanalyze(reanalyzes=reanalyzes)
 
-    # The other commands print what happens from now on, and need no past.
+    # Only this command seeds the demo with history; the others print live events only.
     source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
 
     is_offscreen = screenshot is not None
@@ -110,7 +110,7 @@ def command(
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
 
     can_use_terminal = source.is_given and not is_offscreen
-    # The package for servers never has Qt, even with `ssh -X`.
+    # The headless build has no Qt, even if `ssh -X` provides a display.
     if can_use_terminal and getattr(sys, "frozen", False) and find_spec("PySide6") is None:
         return _show_in_terminal(source)
     if problem := _why_no_window():
@@ -121,9 +121,9 @@ def command(
         click.echo(f"{PROGRAM}: {problem}", err=True)
         return _show_in_terminal(source)
 
-    from helios_desktop.qt.app import startup  # noqa: PLC0415 - Qt can be missing, and takes a while to load
-    from helios_desktop.qt.app.screenshot import Screenshot, ScreenshotError  # noqa: PLC0415 - the same
-    from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
+    from helios_desktop.qt.app import startup  # noqa: PLC0415 - Qt is optional and slow to import
+    from helios_desktop.qt.app.screenshot import Screenshot, ScreenshotError  # noqa: PLC0415 - as above
+    from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - as above
 
     request = OpenRequest(
         source=source.cluster,
@@ -141,9 +141,9 @@ def command(
 
 
 def command_like(word: str, commands: Iterable[str]) -> str:
-    """Return the command that is spelled like `word`, or "" if there is none."""
+    """Return the command name that most closely matches `word`, or "" if none is similar."""
     if word in SOURCES:
-        return ""  # `etcd` is spelled like `fetch`
+        return ""  # do not suggest `fetch` for `etcd`
     matches = difflib.get_close_matches(word, commands, n=1)
     return matches[0] if matches else ""
 
@@ -176,7 +176,7 @@ async def _show_in_terminal(source: ResolvedSource) -> int:
     line = ProgressLine(sys.stderr)
     line.show(f"{PROGRAM}: starting")  # on a busy machine, the imports take seconds
     from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
-    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
+    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - as above
 
     line.clear()
 
@@ -196,11 +196,11 @@ async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
 
 
 def load_window() -> None:
-    """Import Qt and the modules of the window. Raises `ImportError`."""
+    """Import Qt and the GUI modules. Raises `ImportError`."""
     load_qt()
-    import helios_desktop.qt.app.startup  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
+    import helios_desktop.qt.app.startup  # noqa: F401, PLC0415 - Qt is optional and slow to import
 
-    gc.freeze()  # the modules stay until the end, so no collection has to look at them
+    gc.freeze()  # modules live until exit, so exclude them from garbage collection
 
 
 def _qt_package_problem() -> str:
@@ -220,7 +220,10 @@ def _qt_library_problem() -> str:
 
 
 def _why_no_window() -> str:
-    """Return why no window can be opened, and what helps; "" if one can. Qt would abort, or not name the cause."""
+    """Return an error message with a suggested fix if the GUI cannot start, or "" if it can.
+
+    Qt itself would abort, or fail without reporting the cause.
+    """
     if problem := _qt_package_problem() or _qt_library_problem():
         return problem
     if problem := display_problem():
