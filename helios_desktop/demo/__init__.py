@@ -1,1 +1,1 @@
-"""The gateway that the app embeds for its demo cluster."""
+"""In-process gateway and simulated cluster for `--demo`."""

@@ -1,4 +1,4 @@
-"""The demo cluster of `helios-desktop`: a gateway with a simulation, in the same process."""
+"""Configure and start the in-process demo cluster."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -15,15 +15,15 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class DemoOptions:
-    """The cluster that `--demo` starts.
+    """Options for the demo cluster.
 
     Attributes:
-        nodes: The number of nodes at the start, 1 to 9.
-        seed: The seed of the simulation; None for a random seed.
-        speed: Simulated seconds per second, 1 to 50.
+        nodes: Initial number of nodes, 1 to 9.
+        seed: Simulation seed, or None to pick one at random.
+        speed: Simulated seconds per real second, 1 to 50.
         has_random_faults: Whether nodes join, crash and transfer leadership at random.
-        has_past: Whether the simulation begins about five minutes ago. The cluster is then paused until the first
-            monitor has read the observations of those minutes.
+        has_past: Whether to seed about five minutes of history. The cluster stays paused until the first monitor has
+            consumed that history.
     """
 
     nodes: int = 3
@@ -38,8 +38,8 @@ class DemoCluster:
     """A running demo cluster.
 
     Attributes:
-        gateway: The address and the login of its gateway.
-        access: The client with which the window injects faults.
+        gateway: The gateway's address and credentials.
+        access: The fault injection client.
     """
 
     gateway: "EmbeddedGateway"
@@ -60,8 +60,8 @@ class DemoCluster:
 
 @asynccontextmanager
 async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
-    """Serve a simulated cluster on a free loopback port, in this event loop. Raises OSError if that is impossible."""
-    # The gateway takes a quarter of a second to load, so the window is painted first.
+    """Serve a simulated cluster on a free loopback port in the current event loop. Raises `OSError` on failure."""
+    # Importing the gateway takes about 250 ms, so defer it until the window has been painted.
     from helios_desktop.demo.embedded_gateway import embedded_gateway  # noqa: PLC0415 - see above
     from helios_desktop.demo.fault_client import DemoClient  # noqa: PLC0415 - see above
 
@@ -70,5 +70,5 @@ async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
 
 
 def why_no_demo(error: OSError) -> str:
-    """Return "The demo cluster cannot start: REASON." for an error that `demo_cluster` has raised."""
+    """Format an error raised by `demo_cluster` as a user-facing message."""
     return f"The demo cluster cannot start: {error.strerror or error}."

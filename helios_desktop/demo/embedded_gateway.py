@@ -1,4 +1,4 @@
-"""A gateway with a simulated cluster that runs inside another program, such as the window with `--demo`."""
+"""Run a gateway with a simulated cluster inside the current process."""
 
 import secrets
 import time
@@ -16,14 +16,14 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 @dataclass(frozen=True, slots=True)
 class EmbeddedGateway:
-    """The address and login of a demo gateway.
+    """The address and credentials of a running demo gateway.
 
     Attributes:
         url: The base URL, such as `http://127.0.0.1:41234`.
         username: The name of the only account, which is an admin.
-        password: The random password of the account.
+        password: The account's randomly generated password.
         members: Returns the names of the current nodes, running or not.
-        past: The simulated minutes before the start; None without `has_past`.
+        past: The seeded history, or None if none was requested.
     """
 
     url: str
@@ -42,18 +42,18 @@ async def embedded_gateway(
     speed: float = 1.0,
     has_past: bool = False,
 ) -> AsyncIterator[EmbeddedGateway]:
-    """Serve a simulated cluster on a free loopback port, with a new password each time.
+    """Serve a simulated cluster on a free loopback port, protected by a random password.
 
     Args:
-        nodes: The number of nodes at the start, 1 to 9.
-        seed: The seed of the simulation; None for a random seed.
+        nodes: Initial number of nodes, 1 to 9.
+        seed: Simulation seed, or None to pick one at random.
         has_random_faults: Whether nodes join, crash and transfer leadership at random.
-        speed: Simulated seconds per second.
-        has_past: Whether the simulation begins about five minutes ago. It is then paused until the caller has read all
-            of `EmbeddedGateway.past.observations`.
+        speed: Simulated seconds per real second.
+        has_past: Whether to seed about five minutes of history. The simulation stays paused until the caller has
+            exhausted `EmbeddedGateway.past.observations`.
 
     Yields:
-        The address and the login. The gateway runs in this event loop until the block is left.
+        The address and credentials. The gateway runs in the current event loop until the context exits.
 
     Raises:
         PortError: No port can be opened.

@@ -1,4 +1,4 @@
-"""Injects faults into a demo gateway over its HTTP API, as any other client can."""
+"""HTTP client for the demo gateway's fault injection API."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,17 +15,17 @@ from helios_protocol.messages import Malformed
 from helios_system.sockets import client_socket
 
 FAULT_TIMEOUT_S: Final = 60.0
-"""The gateway runs in this process, so only an overloaded machine can delay it."""
+"""HTTP request timeout. Generous, because only an overloaded machine can delay the in-process gateway."""
 
 
 @dataclass
 class DemoClient:
-    """Injects faults into the demo gateway that this program started. It logs in when needed.
+    """Fault injection client for the embedded demo gateway. Logs in on demand.
 
     Attributes:
-        url: The gateway's base URL, without a slash at the end.
+        url: The gateway's base URL, without a trailing slash.
         username: The name of an admin account, which other clients can use too.
-        password: The password of the account.
+        password: The account's password.
     """
 
     url: str
@@ -34,12 +34,12 @@ class DemoClient:
     _token: str = field(default="", repr=False)
 
     async def fault(self, fault: Mapping[str, object]) -> None:
-        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. `simulation.engine.faults` has all kinds.
+        """Inject a fault, such as `{"fault": "stop", "node": "node3"}`. See `simulation.engine.faults` for all types.
 
         Logs in if needed, and waits up to `FAULT_TIMEOUT_S` for each HTTP response.
 
         Raises:
-            DemoError: The gateway is unreachable, or has rejected the fault. The text is a message for the user.
+            DemoError: The gateway is unreachable or rejected the fault. The message is user-facing.
         """
         connector = aiohttp.TCPConnector(socket_factory=client_socket)
         timeout = aiohttp.ClientTimeout(total=FAULT_TIMEOUT_S)

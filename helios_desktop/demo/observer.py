@@ -1,4 +1,4 @@
-"""What a client would observe of a simulated cluster, without a socket."""
+"""Generate observations directly from a simulated cluster, bypassing the network."""
 
 from collections.abc import Callable
 from typing import Any
@@ -12,13 +12,13 @@ from helios_protocol.timestamps import EpochNs, format_timestamp
 
 
 class SimulationObserver:
-    """Turns the messages of a simulated cluster into observations, without a socket.
+    """Adapter that converts a simulated cluster's messages to observations.
 
-    The observations have no sequence numbers and the epoch 0, so that a real connection can continue after them.
+    The observations use epoch 0 and have no sequence numbers, so that a real connection can take over afterwards.
 
     Args:
-        cluster: The cluster. A node's events are observed from the first `send_status` for that node on.
-        now_ns: Returns the time for an observation.
+        cluster: The cluster to observe. A node's events are forwarded once `send_status` has been called for it.
+        now_ns: Clock used to timestamp observations.
         on_observation: Called with each observation.
     """
 
@@ -32,9 +32,9 @@ class SimulationObserver:
         cluster.listen(self._on_notice)
 
     def send_status(self, node: str) -> None:
-        """Pass a `status` message of the named node to `on_observation`, or an `error` if the node is stopped.
+        """Emit a node's `status` message, or an `error` message if the node is stopped.
 
-        The first call for a node reports a live connection before that, and starts to forward the node's events.
+        The first call for a node also reports a live connection beforehand and starts forwarding the node's events.
         """
         if node not in self._nodes:
             self._nodes.add(node)

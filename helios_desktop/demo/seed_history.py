@@ -1,4 +1,4 @@
-"""The five minutes before the demo opens, simulated at full speed: the leader crashes, and later a node is slow."""
+"""Seed the demo with five minutes of simulated history, including a leader crash and a slow node."""
 
 from collections.abc import Callable, Iterator
 from typing import Final
@@ -11,20 +11,20 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_protocol.timestamps import NS, EpochNs
 
 PAST_S: Final = 300
-"""This fills the graphs' range of five minutes."""
+"""Length of the seeded history, chosen to fill the graphs' five-minute range."""
 CRASH_S: Final = 160
-"""The first fault also stays in that range for this long after the start."""
+"""Offset of the leader crash in the history. The crash stays visible in the graphs for this long after startup."""
 RESTART_S: Final = 185
 SLOW_S: Final = 215
 _FAST_S: Final = 250
 _DELAY_MS: Final = 200
 _PERIOD_S: Final = 5
-"""Statuses come this often, and here also latencies and ticks: 1 s would triple the time of the start."""
+"""Interval between status messages, latency messages and ticks. A 1 s interval would triple the startup time."""
 _TICK_AT_S: Final = 2
-"""The tick comes this long after the messages of its period."""
+"""Offset of the tick within each period."""
 _UPTIME_PERIOD_S: Final = 10
 _SETTLED_S: Final = 10
-"""There is a tick per second for this long before and after a fault."""
+"""Time before and after the crash and the restart during which a tick is emitted every second."""
 
 
 class DemoHistory:
@@ -33,24 +33,24 @@ class DemoHistory:
     In that time, the leader crashes and restarts, and its messages are delayed for a while.
 
     Serve `cluster` with a gateway, and pass this object to a monitor as `ClusterConfig.past`. The monitor
-    iterates over `observations`, which runs the simulation up to the present.
+    iterates over `observations`, which runs the simulation up to the current time.
 
     Args:
         simulation: A new simulation without random faults.
         now_ns: Returns the wall-clock time.
-        speed: Simulated seconds per second, from the present on.
-        on_present: Called once during the iteration, when the simulation has reached the present.
+        speed: Simulated seconds per real second, once live.
+        on_present: Called once during iteration, when the simulation reaches the current time.
 
     Attributes:
-        since_ns: When the history begins.
-        cluster: The simulated cluster. It does not advance by itself until `observations` is exhausted.
+        since_ns: Start time of the history.
+        cluster: The simulated cluster. It stays paused until `observations` is exhausted.
         observations: A single-use iterator over the history that `catch_up` has not yielded, oldest first.
     """
 
     def __init__(
         self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float, on_present: Callable[[], None]
     ) -> None:
-        # The term is sampled at the first tick of each period by the wall clock. That must hold for the past, too.
+        # The term is sampled on the first tick of each wall-clock period, so align the history to those periods.
         period_start_s = now_ns() // NS // _PERIOD_S * _PERIOD_S
         self.since_ns = (period_start_s - PAST_S - _TICK_AT_S) * NS + NS // 2
         self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
@@ -67,7 +67,7 @@ class DemoHistory:
 
     def catch_up(self) -> Iterator[Observation]:
         """Simulate up to the current second and yield the new observations. The cluster stays paused."""
-        # The present moves on meanwhile, and even a slow machine must not leave a gap before it.
+        # Re-read the clock on each pass, so that even a slow machine leaves no gap before the live data.
         while not self._is_live and self._behind_ns() >= NS:
             self._simulate_second()
             yield from self._observed
