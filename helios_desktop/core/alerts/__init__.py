@@ -1,1 +1,1 @@
-"""Alerts: which conditions are worth one (`conditions.py`), and their delivery (`notifier.py`, `channels.py`)."""
+"""Alert detection (`conditions.py`) and delivery (`notifier.py`, `channels.py`)."""

@@ -1,4 +1,4 @@
-"""Conditions and alerts. `conditions.py` finds the conditions, and turns them into alerts."""
+"""Data types for alerts and the conditions that trigger them."""
 
 from typing import NamedTuple
 
@@ -9,17 +9,16 @@ from helios_desktop.core.model.event_types import Severity
 from helios_protocol.timestamps import EpochNs
 
 AlertKey = tuple[AlertKind, str]
-"""The kind and the subject of an alert."""
+"""The `(kind, subject)` pair that identifies an alert."""
 
 
 class AlertProblem(NamedTuple):
     """One problem within an alert, such as an outage or a lost member, that merits its own notification.
 
     Attributes:
-        name: Such as `outage` or `lost n1`. All recorders use the same name, and it does not change if the
-            cause becomes clearer.
-        occurrence: Increases if the problem comes back; 0 if a recurrence needs no notification. It cannot
-            be compared between recorders or across restarts, because each run counts separately.
+        name: Identifier such as `outage` or `lost n1`. Stable across recorders and changes of diagnosis.
+        occurrence: Recurrence counter, or 0 if recurrences need no notification. Not comparable between recorders or
+            across restarts, because each run counts separately.
     """
 
     name: str
@@ -27,18 +26,18 @@ class AlertProblem(NamedTuple):
 
 
 class Condition(Struct, frozen=True, gc=False):
-    """Something that is wrong at one point in time.
+    """An abnormal condition detected in a single check, which may trigger an alert.
 
     Attributes:
-        kind: An incident of the cluster, or the kind of problem that the monitor itself has.
-        subject: Distinguishes conditions of one kind: an `Incident.subject`, an observer or a host; "" if there can be
-            only one.
-        text: One or two sentences.
-        severity: With NOTICE, an active alert continues, but no new alert begins.
-        since_ns: When the condition began; None if unknown.
-        nodes: The members that `text` is about.
-        due: The troubles that have lasted long enough for a notification.
-        named: All troubles that a notification would mention now, including `due`.
+        kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
+        subject: An `Incident.subject`, observer or host that distinguishes conditions of the same kind. Empty if there
+            can be only one.
+        text: A description in one or two sentences.
+        severity: Current severity. NOTICE keeps an existing alert active but does not fire a new one.
+        since_ns: Start time, or None if unknown.
+        nodes: The affected members.
+        due: Problems that have persisted long enough to trigger a notification.
+        named: All problems that a notification sent now would mention. A superset of `due`.
     """
 
     kind: AlertKind
@@ -57,20 +56,20 @@ class Condition(Struct, frozen=True, gc=False):
 
 
 class Alert(Struct, frozen=True, gc=False):
-    """A condition that lasted long enough to be reported. A cluster has one active alert per key at most.
+    """A condition that has persisted long enough to be reported. A cluster has at most one active alert per key.
 
     Attributes:
-        number: Rises with each alert of the cluster.
+        number: Per-cluster sequence number.
         kind: The `Condition.kind`.
         subject: The `Condition.subject`.
-        text: The latest text of the condition.
-        severity: The highest severity that the condition has had for long enough.
-        since_ns: When the condition began, which can be earlier than the alert.
-        after_ns: When the condition was last known to hold. Its end lies between this time and `until_ns`.
-        until_ns: When the condition ended; None while the alert is active.
-        times: How often the condition has occurred; more than 1 if it came back soon after it had cleared.
-        nodes: The members that `text` is about.
-        troubles: What was announced so far; see `Urgency`.
+        text: The condition's latest description.
+        severity: The highest sustained severity so far.
+        since_ns: Start time of the condition, which may precede the alert.
+        after_ns: Last time the condition was known to hold. It ended between this time and `until_ns`.
+        until_ns: End time of the condition, or None while the alert is active.
+        times: Number of occurrences. Greater than 1 if the condition recurred shortly after clearing.
+        nodes: The affected members.
+        troubles: Problems announced so far. See `Urgency`.
         is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
     """
 
@@ -89,5 +88,5 @@ class Alert(Struct, frozen=True, gc=False):
 
     @property
     def key(self) -> AlertKey:
-        """The kind and the subject of the alert's condition."""
+        """The `(kind, subject)` pair of the alert's condition."""
         return self.kind, self.subject

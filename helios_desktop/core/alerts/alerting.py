@@ -1,4 +1,4 @@
-"""Finds the alerts of a cluster while it is monitored, and notifies the user as the settings say. Needs no window."""
+"""Evaluate a monitored cluster's alerts and dispatch notifications. Independent of the GUI."""
 
 import socket
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -24,16 +24,16 @@ from helios_system.tasks import in_background
 
 
 class ClusterAlerting:
-    """The alerts of one cluster. Once per second, it checks the source that was last passed to `follow`.
+    """Alert manager for one cluster. Checks the monitor passed to `follow` once per second.
 
     Args:
         settings: Returns the current settings.
         notifier: Delivers the alerts to the webhook and the command. The caller must run `Notifier.run`.
-        notify: Called with each alert that the settings select, when the alert begins, gets worse or is resolved.
-            During quiet hours the call waits for their end, and is dropped if the alert both began and was resolved
-            meanwhile. The same holds during a mute (see `Notifier`), but then the end of an alert does not wait.
-        on_change: Called after each change of `all`.
-        now: Returns the local time, for quiet hours and for the number of the first alert.
+        notify: Called when an enabled alert fires, escalates or is resolved. Calls are deferred during quiet hours, and
+            dropped if the alert both fired and was resolved in that time. Muting (see `Notifier`) works the same way,
+            except that resolutions are not deferred.
+        on_change: Called whenever `all` changes.
+        now: Returns the local time, for quiet hours and the initial alert number.
     """
 
     def __init__(
@@ -51,26 +51,26 @@ class ClusterAlerting:
         self._saved_id = ""
         self._on_change = on_change
         self._now = now
-        # Numbers start at the current time, so that none is reused after a restart or after reopening the cluster.
+        # Seed alert numbers from the clock to avoid reuse after a restart or after reopening the cluster.
         self._alerts = Alerts(last_number=int(now().timestamp()))
         self._continuity = AlertContinuity()
         self._waiting: dict[int, Alert] = {}
         self._notified: set[int] = set()
         self.source: Monitor | None = None
-        """The source that is checked at present."""
+        """The monitor currently being checked."""
         self._remove_listener: Callable[[], None] = lambda: None
 
     @property
     def all(self) -> tuple[Alert, ...]:
-        """The active alerts and then the resolved alerts, as far as `AlertSettings.notifies` selects them."""
+        """Active alerts followed by resolved alerts, filtered by `AlertSettings.notifies`."""
         return tuple(
             alert for alert in (*self._alerts.active.values(), *self._alerts.resolved) if self._is_wanted(alert)
         )
 
     def follow(self, source: Monitor | None) -> None:
-        """Listen to the monitor `source`, instead of the previous monitor, and check it for alerts from now on.
+        """Start checking `source` for alerts, replacing any previous monitor.
 
-        None stops the checks. The existing alerts are kept.
+        Pass None to stop checking. Existing alerts are kept.
         """
         if source is not None:
             self._saved_id = source.config.saved_id  # a cluster keeps its monitor when it is saved
@@ -123,7 +123,7 @@ class ClusterAlerting:
             del self._waiting[number]
             if alert.until_ns is None:
                 self._notified.add(number)
-                self._notify(self._alerts.active.get(alert.key, alert))  # its text can have changed while it waited
+                self._notify(self._alerts.active.get(alert.key, alert))  # the text may have changed while deferred
             else:
                 self._notified.discard(number)
                 self._notify(alert)
@@ -137,7 +137,7 @@ def _not_recording(source: Monitor) -> tuple[Condition, ...]:
     status = source.recording
     if status is None or not status.problem:
         return ()
-    host = socket.gethostname()  # several gateways can watch the cluster
+    host = socket.gethostname()  # several gateways may monitor the same cluster
     return (Condition("not_recording", host, f"Not recording on {host}: {status.problem}.", Severity.WARNING),)
 
 
@@ -148,16 +148,16 @@ async def notifying(
     settings: Callable[[], AlertSettings],
     is_sending: Callable[[], bool] = lambda: True,
 ) -> AsyncIterator[ClusterAlerting]:
-    """Find the alerts of a cluster, and send them to the webhook and the command in the settings.
+    """Run alerting for a cluster, delivering to the configured webhook and command.
 
     Args:
-        config: The cluster, which determines the file of the notification log.
-        folder: The folder of the journals.
+        config: Cluster configuration, used to locate the notification log.
+        folder: The journal directory.
         settings: Returns the current settings.
         is_sending: Returns False while another gateway sends the cluster's alerts; see `Notifier`.
 
     Yields:
-        The alerting, with its notifier running. Nothing is checked until you pass the cluster's monitor to `follow`.
+        A `ClusterAlerting` with a running notifier. Pass the cluster's monitor to its `follow` method to start checks.
     """
     alerting = ClusterAlerting(settings, Notifier(settings, notification_log_of(config, folder), is_sending=is_sending))
     async with in_background(alerting.notifier.run(), "notifier"):

@@ -1,6 +1,6 @@
-"""Sends one notification to a webhook or to a command. `Notifier` decides what to send, and retries.
+"""Deliver a single notification to a webhook or command. Scheduling and retries are handled by `Notifier`.
 
-The URL of a webhook is a secret: anyone who knows it can post to the channel. Errors and the log contain only its host.
+Webhook URLs are secrets, since anyone who has one can post to the channel. Errors and logs include only the host.
 """
 
 import asyncio
@@ -39,36 +39,36 @@ COMMAND_TIMEOUT_S: Final = 30.0
 _MAX_TEXT_CHARACTERS: Final = 1_000
 _MAX_OUTPUT_BYTES: Final = 1_000
 _LAST_OUTPUT_S: Final = 1.0
-"""Output is read for this long after a command has exited. A process that it started can keep the pipe open."""
+"""Timeout for draining a command's output after it exits, since a child process may keep the pipe open."""
 _WEBHOOK_TIMEOUT_S: Final = 15.0
 _REQUEST_TIMEOUT: Final = 408
 _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
-"""A chat takes these for a mention, a channel or a link: `@all`, `[a](b)`, `https://` and `example.com`."""
+"""Characters that chat services parse as mentions, channels or links: `@all`, `[a](b)`, `https://`, `example.com`."""
 _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
-"""Our texts have no links, but a server can put one into a name, and another recorder into any text."""
+"""Pattern for links to defang. A server could inject one into a name, or another recorder into any text."""
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
-"""A shell variable or a URL can stand in place of a program. Both can be secret, and errors name the program."""
+"""Pattern for a variable assignment or URL given as the program. Either could leak a secret via error messages."""
 _Time = Annotated[EpochNs, Meta(ge=0, le=2**63 - 1)]
 
 _log = logging.getLogger(__name__)
 
 
 class Notification(Struct, frozen=True):
-    """What is sent when an incident begins, changes or is resolved.
+    """A message sent when an alert fires, changes or is resolved.
 
     Attributes:
         cluster: The cluster's name.
-        environment: The cluster's label, such as PROD; "" for none.
-        id: The same for all notifications of one alert, and never used again.
+        environment: The cluster's label, such as PROD, or "".
+        id: Unique alert ID, shared by all notifications for the alert.
         severity: The highest severity of the alert so far.
-        text: One sentence, without the name of the cluster.
-        since_ns: When the alert's condition began, in nanoseconds since the epoch.
-        until_ns: When the alert was resolved; None while it is active.
+        text: One-sentence summary, without the cluster name.
+        since_ns: Start time of the condition, in nanoseconds since the epoch.
+        until_ns: Resolution time, or None while the alert is active.
         repeat: 0 for the first notification, and higher for each update or reminder.
         is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
-        nodes: The members that this or an earlier notification of the alert is about.
-        troubles: The troubles announced so far, named by `SentAlert.announcement`.
+        nodes: All members mentioned in the alert's notifications so far.
+        troubles: The problems announced so far, named by `SentAlert.announcement`.
     """
 
     cluster: str
@@ -85,26 +85,26 @@ class Notification(Struct, frozen=True):
 
 
 class AlertChannel(StrEnum):
-    """Where notifications are sent. Programs read the values; they are also the names of the settings."""
+    """A notification destination. The values appear in JSON output and match the setting names."""
 
     WEBHOOK = "webhook"
     COMMAND = "command"
 
 
 def channel_name(channel: AlertChannel) -> str:
-    """Return the name of a channel as the user sees it."""
+    """Return a channel's display name."""
     return channel.capitalize()
 
 
 class ChannelResult(Struct, frozen=True):
-    """The result of a test at one channel.
+    """The result of sending a test notification to one channel.
 
     Attributes:
         step: The channel that was tested.
         outcome: OK if the notification was delivered, otherwise FAILED.
-        took_s: How long the attempt took.
-        text: What happened, as a sentence.
-        advice: The next step for the user, "" for none.
+        took_s: Duration of the attempt.
+        text: User-facing result message.
+        advice: Suggested fix, or "".
     """
 
     step: AlertChannel
@@ -115,12 +115,12 @@ class ChannelResult(Struct, frozen=True):
 
 
 class DeliveryError(Exception):
-    """A notification was not delivered.
+    """Raised when a notification cannot be delivered.
 
     Args:
-        summary: The error message: a sentence without secrets, such as "The command has an unclosed quote."
-        advice: The next step for the user, such as "Correct it in the settings."
-        retry_after_s: How long the server asks to wait; 0 if it does not.
+        summary: Error message, free of secrets, such as "The command has an unclosed quote."
+        advice: Suggested fix, such as "Correct it in the settings."
+        retry_after_s: The server's Retry-After delay, or 0 if absent.
     """
 
     def __init__(self, summary: str, advice: str, retry_after_s: float = 0.0) -> None:
@@ -130,7 +130,7 @@ class DeliveryError(Exception):
 
 
 def channels_of(settings: AlertSettings) -> dict[AlertChannel, str]:
-    """Return the channels that are set, each with its URL or its command line."""
+    """Map each configured channel to its URL or command line."""
     targets = {AlertChannel.WEBHOOK: settings.webhook.strip(), AlertChannel.COMMAND: settings.command.strip()}
     return {channel: target for channel, target in targets.items() if target}
 
@@ -141,16 +141,16 @@ async def deliver(channel: AlertChannel, settings: AlertSettings, notification: 
     Waits for the webhook's response (timeout 15 s), or for the command to exit (it is killed after 30 s).
 
     Args:
-        channel: Where to send the notification. The channel must be set in `settings`.
-        settings: Has the URL of the webhook, or the command line.
+        channel: The destination, which must be configured in `settings`.
+        settings: Settings containing the webhook URL or command line.
         notification: Sent as its `notification_record`. A command gets the record as JSON on standard input, and in
             `HELIOS_*` environment variables.
 
     Returns:
-        A sentence for the user, such as `Delivered to example.com.`
+        A user-facing confirmation, such as `Delivered to example.com.`
 
     Raises:
-        DeliveryError: The delivery failed, for whatever reason.
+        DeliveryError: Delivery failed for any reason.
     """
     with _hiding_internal_errors():
         target = channels_of(settings)[channel]
@@ -176,13 +176,13 @@ def _hiding_internal_errors() -> Iterator[None]:
         yield
     except DeliveryError:
         raise
-    except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
+    except Exception as error:  # noqa: BLE001 - its message is not logged, because it may contain the URL
         summary = f"Delivery failed because of an internal error ({error_name(error)})."
         raise DeliveryError(summary, "If it persists, please report this bug.") from None
 
 
 async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
-    """Send a test notification to all channels that are set, concurrently and without retrying, and wait for them.
+    """Send a test notification to all configured channels concurrently, without retries.
 
     Returns:
         One result per channel. A failure or a timeout (webhook 15 s, command 30 s) is a FAILED result, not an
@@ -210,11 +210,11 @@ async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
 
 
 def notification_record(notification: Notification) -> dict[str, str | int | None]:
-    """Return the JSON object that the webhook and the command receive. Its keys are a contract.
+    """Build the JSON payload for the webhook and the command. Its keys are a stable public interface.
 
     Returns:
-        An object with `text` (the complete message, for a chat), `id`, `status` ("active" or "resolved"), `severity`,
-        `repeat`, `cluster`, `environment` (or None), `summary` (the sentence without cluster, state and times), `since`
+        An object with `text` (the complete message, for chat), `id`, `status` ("active" or "resolved"), `severity`,
+        `repeat`, `cluster`, `environment` (or None), `summary` (the message without cluster, state and times), `since`
         and `until` (None while active). Times are RFC 3339 in UTC.
     """
     # Each value is one line without control characters, because it also becomes an environment variable.
@@ -255,8 +255,8 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
 
 
 async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
-    """Post the record to the URL `webhook`. A redirect is an error, so that the body is sent to no other host."""
-    # aiohttp takes 0.2 s to import, so it is imported when there is something to send.
+    """POST the record to the webhook. Redirects are treated as errors, so the body never reaches another host."""
+    # Import lazily, since aiohttp takes 0.2 s to load.
     import aiohttp  # noqa: PLC0415 - see above
 
     from helios_desktop.core.sources.net.http import parse_retry_after  # noqa: PLC0415 - see above
@@ -309,16 +309,16 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
 
 
 def _for_chat(text: str) -> str:
-    """Return the text with an invisible space in whatever looks like markup, since it has names from the cluster."""
+    """Neutralize chat markup with zero-width spaces and escapes, since the text contains untrusted names."""
     return _CHAT_MARKUP.sub("\\g<0>\u200b", text).translate(_CHAT_ESCAPES)
 
 
 def _check_status(host: str, status: int, retry_after_s: float, route: str) -> None:
-    """Raise `DeliveryError` unless the HTTP status means success. `route` follows the status in the message."""
+    """Raise `DeliveryError` for a non-2xx status. `route` is appended to the status in the message."""
     if 200 <= status < 300:
         return
 
-    # The body is not quoted, because it can repeat the URL.
+    # Omit the response body, which may echo the secret URL.
     answer = status_text(status) + route
     if 300 <= status < 400:
         advice = "Use the URL of that address. If it is the login of a proxy, ask for an exception for the webhook."
@@ -331,7 +331,7 @@ def _check_status(host: str, status: int, retry_after_s: float, route: str) -> N
 
 
 class _CommandProtocol(asyncio.SubprocessProtocol):
-    """Keeps the beginning of what a command prints. Pipes, unlike temporary files, also work if the disk is full."""
+    """Captures the start of a command's output. Uses pipes because temporary files fail when the disk is full."""
 
     def __init__(self) -> None:
         self.output = b""
@@ -350,7 +350,7 @@ class _CommandProtocol(asyncio.SubprocessProtocol):
 
 
 async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
-    """Run the command with the record as JSON on standard input, and in the environment. Log what it prints."""
+    """Run the alert command and log its output. The record is passed as JSON on stdin and in the environment."""
     try:
         arguments = split_command(command)
     except ValueError:
@@ -391,9 +391,9 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
         ) from None
 
     try:
-        with closing(transport):  # kills the command if it still runs
+        with closing(transport):  # kills the command if it is still running
             stdin = cast("asyncio.WriteTransport", transport.get_pipe_transport(0))
-            # WORKAROUND(uvloop 0.24): it refuses to write if a quick command has exited already.
+            # WORKAROUND(uvloop 0.24): writing fails if the command has already exited.
             # Remove the check when uvloop ignores such a write, as asyncio does.
             if not stdin.is_closing():
                 stdin.write(msgspec.json.encode(record))

@@ -1,6 +1,6 @@
-"""Finds the conditions that are worth an alert, about once per second, and turns them into alerts.
+"""Detect alert conditions, and fire, update and resolve the corresponding alerts.
 
-A condition is an incident of the cluster, or a problem of the monitor itself.
+A condition is either a cluster incident or a failure of the monitor itself. Checks run about once per second.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping
@@ -29,7 +29,7 @@ from helios_protocol.topics import Topic
 
 
 class EndedCondition(Struct, frozen=True, gc=False):
-    """An alert condition that is over.
+    """An alert condition that has ended.
 
     Attributes:
         text: The final description, for the resolved alert.
@@ -43,12 +43,12 @@ class EndedCondition(Struct, frozen=True, gc=False):
 
 
 class ConditionReport(Struct, frozen=True, gc=False):
-    """The present conditions.
+    """The alert conditions found in one check.
 
     Attributes:
-        conditions: The conditions that hold, however briefly.
-        unknown: Kinds that may have further conditions, because data is missing.
-        ended: The final text and the end of the conditions that ended since the last report, by kind and subject.
+        conditions: All current conditions, regardless of duration.
+        unknown: Alert kinds that could not be fully evaluated because of missing data.
+        ended: Conditions that have ended since the last report, keyed by kind and subject.
     """
 
     conditions: tuple[Condition, ...] = ()
@@ -57,7 +57,7 @@ class ConditionReport(Struct, frozen=True, gc=False):
 
 
 def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> ConditionReport:
-    """Find the conditions as of the last tick. Unknown data neither starts nor ends a condition.
+    """Evaluate alert conditions as of the last tick. Missing data neither starts nor ends a condition.
 
     Args:
         state: The state after the tick.
@@ -74,14 +74,14 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     unknown: set[AlertKind] = set()
     if are_all_lost and (expected or not state.observers or state.is_disconnected):
         unknown.add("observer_lost")  # if all servers are lost together, that is one condition
-    # That data arrives again is no good news while it does not show whether writes work.
+    # After data resumes, delay the resolution while write availability is still unknown.
     sight_regained_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0
     if state.health.writes is Writes.UNKNOWN and state.now_ns - sight_regained_ns < STABLE_NS:
         unknown.add("observer_lost")
     if not state.members:
         unknown.add("incident")
 
-    # After a member is back, the monitor needs a while to connect to it again.
+    # Allow time for the monitor to reconnect to a recovered member.
     since_ns = state.now_ns if are_all_lost else state.now_ns - STABLE_NS
     losses = (span for incident in state.open_incidents for span in incident.spans if span.is_lost)
     lost_nodes = {span.node for span in losses if span.is_open or span.last_ns > since_ns}
@@ -91,17 +91,16 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
 
 
 def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, troubles: Collection[str] = ()) -> bool:
-    """Return whether an alert seems to be over, given that its condition is absent but its end was not observed.
+    """Return whether an alert appears resolved when its condition is absent but was not observed to end.
 
-    After a restart of the monitor, the same problem can be an incident with another subject, or may not be visible yet.
+    After a monitor restart, the same problem may reappear under a different subject, or may not be detected yet.
 
     Args:
         key: The alert's kind and subject.
-        nodes: The IDs of the members that the alert has named.
+        nodes: IDs of the members named in the alert.
         state: The current state.
-        troubles: The names of the separate problems that the alert has announced, such as "outage 1" or "slow". Pass
-            `Notification.troubles` of its latest notification. Only "slow" matters here: without it, as by default, an
-            open incident that consists only of slowness does not keep the alert active.
+        troubles: Problem names from the alert's latest notification, such as "outage 1" or "slow". A slowness-only
+            incident keeps the alert active only if this includes "slow". Other names are ignored.
     """
     kind, subject = key
     if kind == "not_recording":
@@ -144,12 +143,12 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
 
 
 def _incident_text(incident: Incident, state: ClusterState, due: Iterable[AlertProblem]) -> str:
-    """Return the incident's sentence, followed by what that sentence leaves open about writes."""
+    """Return the incident's description, adding any write availability details that it omits."""
     health = state.health
     text = incident.sentence
     if health.writes is not Writes.WORKING and not _mentions_writes(incident, health.writes):
         if health.writes is Writes.IDLE:
-            # After an incident's sentence, "No writes for 14 s" would read like an outage.
+            # After an incident's description, "No writes for 14 s" would read like an outage.
             text += " The cluster has a leader." if incident.outages else " The cluster has a leader, and seems idle."
         else:
             text += f" {health.writes_text}"
@@ -168,7 +167,7 @@ def _incident_text(incident: Incident, state: ClusterState, due: Iterable[AlertP
 
 
 def _mentions_writes(incident: Incident, writes: Writes) -> bool:
-    """Return whether the incident's sentence already describes the present state of writes."""
+    """Return whether the incident's description already covers current write availability."""
     rule = RULES.get(incident.cause)
     if rule is not None and rule.mentions_writes and incident.main.until_ns is None:
         return True
@@ -191,14 +190,14 @@ def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedC
 
 
 def is_reporting(observer: ObserverState) -> bool:
-    """Return whether the observer is connected, and has data that is not stale or reports its node as stopped."""
+    """Return whether the observer is connected and either has fresh data or reports its node as stopped."""
     if observer.connection.phase not in RECEIVING:
         return False
     return not observer.freshness.is_stale or observer.report.stopped is not None
 
 
 def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
-    """Return whether reports should arrive and do not. A server that never sent a status may have none to send."""
+    """Return whether expected reports are missing. A connected server that has never sent a status is exempt."""
     if is_reporting(observer):
         return False
     if observer.connection.phase not in RECEIVING:
@@ -211,7 +210,7 @@ def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
 def _lost_observers(
     state: ClusterState, missing: list[ObserverState], lost_nodes: AbstractSet[str], *, are_all_lost: bool
 ) -> Iterator[Condition]:
-    """Find the servers that are lost, unless the incident of a member in `lost_nodes` explains that."""
+    """Yield conditions for lost servers, except those explained by an incident involving `lost_nodes`."""
     if state.watches_only_removed and not state.is_disconnected:
         text = "No present member is watched: the state of the cluster is unknown. Add the members' addresses."
         yield _observer_lost("", text, Severity.CRITICAL, None)
@@ -223,11 +222,11 @@ def _lost_observers(
         )
         doubt = tunnel_doubt(missing) or lateness_doubt(state)
         text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {doubt}"
-        # A power loss of all members looks just like this.
+        # Critical, because this is indistinguishable from all members losing power.
         yield _observer_lost("", text.rstrip(), Severity.CRITICAL, last_ns)
         return
 
-    # A server that has never reported can be that of any lost member whose own server is unknown.
+    # A server that has never reported may belong to any lost member with no known server.
     nameless_count = sum(observer.node is None for observer in missing)
     nodes_without_server = lost_nodes - {observer.node for observer in state.active_observers}
     are_nameless_explained = nameless_count <= len(nodes_without_server)
@@ -251,17 +250,17 @@ def _observer_lost(name: str, text: str, severity: Severity, since_ns: int | Non
 
 
 MAX_RESOLVED: Final = 200
-"""At most this many resolved alerts are kept."""
+"""Maximum number of resolved alerts to keep."""
 DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
     {"incident": 0, "observer_lost": 15.0, "not_recording": 10.0}
 )
-"""A condition must last this long before there is an alert. For an incident, `urgency.py` decides that."""
+"""Minimum duration of a condition before its alert fires, by kind. Incident thresholds are in `urgency.py`."""
 MAX_CHECK_INTERVAL_NS: Final = 3 * NS
-"""At most this much time counts between two checks. After that, this machine was asleep, or its timers are late."""
+"""Maximum time credited between two checks. Longer gaps indicate system sleep or delayed timers."""
 REPEAT_NS: Final = 600 * NS
-"""A problem of the monitor that comes back within this time continues the old alert."""
+"""Time window in which a recurring monitoring failure counts as a repeat of the previous alert."""
 _RESOLVE_DELAYS_S: Final = (3, 12, 60)
-"""Such a problem must be gone for this long to resolve its alert: the first time, the second time, and later."""
+"""Time a condition must stay clear before its alert is resolved, for the first, second and later occurrences."""
 
 
 class Alerts(Struct, frozen=True, gc=False):
@@ -270,13 +269,13 @@ class Alerts(Struct, frozen=True, gc=False):
     The mappings are keyed by kind and subject.
 
     Attributes:
-        checked_ns: The time of the last check; 0 before the first.
-        active: The active alerts, in the order in which they began.
+        checked_ns: The time of the last check, or 0 before the first.
+        active: The active alerts, in the order they fired.
         resolved: The last `MAX_RESOLVED` resolved alerts, oldest first.
-        pending: For each condition that has not lasted long enough for an alert, since when (ns) it counts as seen.
-        cleared: For each active alert whose condition has disappeared, when (ns) that happened.
+        pending: Effective first-seen time (ns) of each condition that has not fired an alert yet.
+        cleared: Time (ns) at which the condition cleared, for each alert awaiting resolution.
         last_number: The number of the latest alert, 0 before the first.
-        present: The names of the troubles that were found, however briefly.
+        present: Names of all problems found in the last check, regardless of duration.
     """
 
     checked_ns: EpochNs = 0
@@ -289,24 +288,24 @@ class Alerts(Struct, frozen=True, gc=False):
 
 
 def ending_keys(alerts: Alerts, state: ClusterState) -> set[AlertKey]:
-    """Return the keys of the alerts that only wait to be resolved: they are cleared, or their members are back."""
+    """Return the keys of alerts awaiting resolution because their condition cleared or their members recovered."""
     keys = set(alerts.cleared)
     keys.update(("incident", incident.subject) for incident in state.open_incidents if incident.back_ns)
     return keys
 
 
 def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tuple[Alerts, tuple[Alert, ...]]:
-    """Begin, update and resolve alerts. An alert neither begins nor ends while its condition is unknown.
+    """Fire, update and resolve alerts. An alert neither fires nor resolves while its condition is unknown.
 
     Args:
-        alerts: The result of the previous check; `Alerts()` for the first.
+        alerts: The result of the previous check, or `Alerts()` for the first.
         report: The current conditions, from `find_conditions`.
         now_ns: The time of this check. Checks should be about a second apart.
 
     Returns:
-        The alerts to pass to the next check, and the alerts that began, got worse or were resolved with this check.
+        The state for the next check, and the alerts that fired, escalated or were resolved in this check.
     """
-    # With late timers, one check can see an incident end and another begin. The new incident waits for the next check.
+    # With delayed timers, one check may see an incident end and another start. Defer the new one to the next check.
     conditions = {condition.key: condition for condition in report.conditions if condition.key not in report.ended}
     active: dict[AlertKey, Alert] = {}
     cleared: dict[AlertKey, int] = {}
@@ -323,7 +322,7 @@ def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tu
                 active[key] = replace(active[key], severity=severity, troubles=alert.troubles | condition.named)
                 changed.append(active[key])
         elif alert.kind in report.unknown:
-            active[key] = alert  # its resolve delay starts again
+            active[key] = alert  # restarts the resolve delay
         else:
             ended = report.ended.get(key, EndedCondition(alert.text, now_ns, alert.is_end_seen))
             cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
@@ -338,11 +337,11 @@ def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tu
                 changed.append(replace(ending, since_ns=min(alert.since_ns, cleared_ns), until_ns=cleared_ns))
     resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
 
-    # Time goes back if a client continues with the state of a recorder that has another clock.
+    # Time can go backwards if a client resumes from the state of a recorder with a different clock.
     gap_ns = now_ns - alerts.checked_ns
     unseen_ns = gap_ns - min(max(gap_ns, 0), MAX_CHECK_INTERVAL_NS)
 
-    # The conditions that are left have no alert yet.
+    # The remaining conditions have no alert yet.
     number = alerts.last_number
     for key, condition in conditions.items():
         seen_ns = alerts.pending[key] + unseen_ns if key in alerts.pending else now_ns

@@ -30,11 +30,11 @@ from helios_protocol.timestamps import NS, EpochNs
 
 _Result = Condition | EndedCondition
 _HANDOVER_NS: Final = 30 * NS
-"""A new run detects an ongoing trouble again within this time, even if its connections have to time out first."""
+"""Maximum time for a new run to redetect an ongoing problem, including connection timeouts."""
 
 
 class _Sighting(NamedTuple):
-    """The latest report of a trouble. `offset` converts the incident's occurrence numbers to the alert's."""
+    """The latest report of a problem. `offset` converts the incident's occurrence numbers to the alert's."""
 
     incident_key: tuple[str, int]
     offset: int
@@ -50,9 +50,9 @@ class _TrackedAlert:
         text: The incident's latest description.
         members: The cluster's members before an edit, to recognize a different cluster.
         nodes: The affected nodes whose recovery has not been observed.
-        is_held: The end of an incident no longer resolves the alert by itself.
-        healthy_checks: The times of the consecutive checks in which a held alert seemed over.
-        sightings: The latest sighting of each trouble, by name.
+        is_held: Whether the alert stays open after the incident ends, until recovery is confirmed.
+        healthy_checks: The times of the consecutive checks in which a held alert appeared resolved.
+        sightings: The latest sighting of each problem, by name.
     """
 
     text: str
@@ -66,7 +66,7 @@ class _TrackedAlert:
         return not self.members.isdisjoint(state.members)
 
     def update(self, condition: Condition, incident: Incident, state: ClusterState) -> Condition:
-        """Record an open incident, and return its condition with the troubles numbered for the alert."""
+        """Record an open incident and return its condition, with problem occurrences renumbered for the alert."""
         if self.is_same_cluster(state):
             self.text = condition.text
             self.nodes |= {span.node for span in incident.spans if span.is_open and span.node}
@@ -76,7 +76,10 @@ class _TrackedAlert:
         return replace(condition, due=due, named=frozenset(numbered.values()))
 
     def _renumber(self, trouble: AlertProblem, incident: Incident, now_ns: EpochNs) -> AlertProblem:
-        """Each incident counts occurrences from 1, so a new outage would otherwise look already announced."""
+        """Convert a problem's per-incident occurrence number to a per-alert number.
+
+        Each incident counts from 1, so a new outage would otherwise appear to have been announced already.
+        """
         last = self.sightings.get(trouble.name)
         if last is None:
             offset = 0
@@ -106,7 +109,7 @@ class AlertContinuity:
     def apply(
         self, report: ConditionReport, alerts: Alerts, state: ClusterState, addresses: Collection[str]
     ) -> ConditionReport:
-        """Return the report to pass to `check_alerts`. Call this once per check.
+        """Return the report, adjusted to hold alerts with an unconfirmed end. Call once before each `check_alerts`.
 
         Args:
             report: The result of `find_conditions`.
@@ -152,7 +155,7 @@ class AlertContinuity:
         return _with_restore_advice(condition, unmonitored)
 
     def _check_connection(self, alert: Alert, state: ClusterState) -> _Result | None:
-        """Hold or end a connection alert whose condition went with a removed address; None if it ends normally."""
+        """Hold or end a connection alert whose address was removed. Return None to let it resolve normally."""
         if alert.subject:
             addresses = self._removed_addresses & {alert.subject}
         elif state.health.writes is Writes.WORKING:
@@ -180,7 +183,10 @@ class AlertContinuity:
                 self._address_by_node[node] = observer.name
 
     def _with_aliases(self, report: ConditionReport, alerts: Alerts) -> ConditionReport:
-        """Give an incident the key of a held alert on its topic. A new run starts again at "health", not "health+"."""
+        """Re-key incidents so that they continue a held alert on the same topic.
+
+        Subjects restart in each run, so a held "health+" alert may correspond to the new run's "health" incident.
+        """
         keys = {condition.key for condition in report.conditions} | report.ended.keys()
         if keys.isdisjoint(self._aliases):
             self._aliases = {}
@@ -189,7 +195,7 @@ class AlertContinuity:
         for kind, subject in sorted(orphans):
             first_key = kind, subject.rstrip("+")
             if first_key in keys and first_key not in alerts.active and first_key not in self._aliases:
-                # The keys are swapped, so that a further incident of the new run gets an alert of its own.
+                # Swap the keys so that the new run's next incident gets its own alert.
                 self._aliases[first_key] = kind, subject
                 self._aliases[kind, subject] = first_key
 
@@ -224,7 +230,7 @@ class AlertContinuity:
         return node in self._address_by_node and is_out(state, node) and not reports
 
     def _unmonitored_nodes(self, tracked: _TrackedAlert, state: ClusterState) -> Iterator[tuple[str, str]]:
-        """Yield the ID and the removed address of each affected node on which nothing reports any more."""
+        """Yield `(node ID, removed address)` for each affected node that no longer has a data source."""
         if not state.members:
             return  # a new run is still connecting
 
@@ -244,7 +250,7 @@ class AlertContinuity:
 
 
 def _may_have_other_source(state: ClusterState) -> bool:
-    """Return whether peers report on a node without an address, or a server that has not responded yet may be it."""
+    """Return whether a node with no address may still be visible, through its peers or an unidentified server."""
     has_nameless_server = any(observer.node is None for observer in state.active_observers)
     return has_nameless_server or state.has_peer_reports or state.lists_servers
 
@@ -252,7 +258,7 @@ def _may_have_other_source(state: ClusterState) -> bool:
 def _confirm_end(
     tracked: _TrackedAlert, alert: Alert, found: _Result | None, state: ClusterState
 ) -> EndedCondition | None:
-    """Count a check of a held alert, and return its end if that is now confirmed."""
+    """Record one check of a held alert. Return an `EndedCondition` once recovery is confirmed, otherwise None."""
     if tracked.nodes or not tracked.is_same_cluster(state):
         tracked.healthy_checks.clear()
         return None
@@ -282,7 +288,10 @@ def _held_condition(alert: Alert, text: str) -> Condition:
 
 
 def _with_restore_advice(condition: Condition, address_by_node: Mapping[str, str]) -> Condition:
-    """Add one trouble per unmonitored node, which makes a single update due."""
+    """Append advice to restore the removed addresses.
+
+    Also adds one problem per unmonitored node, which triggers a single update notification.
+    """
     if not address_by_node:
         return condition
 

@@ -1,4 +1,4 @@
-"""The clusters whose alerts the user has muted, and until when."""
+"""Persistent, time-limited alert muting per cluster."""
 
 import logging
 from collections.abc import Callable, Iterable
@@ -32,18 +32,18 @@ class _Mute(Struct, frozen=True):
 
 
 class Mutes:
-    """The mutes of all clusters. A cluster finds its mute by the same rule as its history.
+    """Persistent store of alert mutes. Clusters are matched by `ClusterKey`, as in history lookup.
 
     Mutes expire by a monotonic clock; the wall-clock times in the file only carry them across a restart. Other
     instances share the file, so each change is applied to its current content, under a lock.
 
     Args:
-        folder: The journal folder. The constructor loads the file below it, and deletes expired and future mutes.
+        folder: The journal directory, under which mutes are stored. Expired and future mutes are deleted on load.
         now_ns: Returns the wall-clock time.
         elapsed_ns: Returns a monotonic time that includes sleep.
 
     Attributes:
-        problem: Sentences that say why the last change was not saved; "" if it was. The change applies anyway.
+        problem: Error message if the last change could not be saved, or "". The change still applies in memory.
     """
 
     def __init__(
@@ -58,7 +58,7 @@ class Mutes:
         self._delete({mute for mute in self._deadlines if not mute.covers(now_ns())})
 
     def until_ns(self, cluster: ClusterKey) -> EpochNs | None:
-        """Return when a cluster's mute ends by the current wall clock, or None. Also deletes expired mutes."""
+        """Return the wall-clock expiry time of a cluster's mute, or None if not muted. Also deletes expired mutes."""
         elapsed_ns = self._elapsed_ns()
         self._delete({mute for mute, deadline in self._deadlines.items() if deadline <= elapsed_ns})
 
@@ -66,19 +66,19 @@ class Mutes:
         return self._now_ns() + max(deadlines) - elapsed_ns if deadlines else None
 
     def mute(self, cluster: ClusterKey, duration_ns: int) -> None:
-        """Mute a cluster for this long from now. That replaces its earlier mute."""
+        """Mute a cluster for `duration_ns` from now, replacing any existing mute."""
         mute = _Mute(cluster, self._now_ns() + duration_ns, duration_ns)
         self._forget(cluster)
         self._deadlines[mute] = self._elapsed_ns() + duration_ns
         self._update_file(lambda stored: [*_without(stored, cluster), mute])
 
     def unmute(self, cluster: ClusterKey) -> None:
-        """End the mute of a cluster, if it has one."""
+        """Remove a cluster's mute, if any."""
         self._forget(cluster)
         self._update_file(lambda stored: _without(stored, cluster))
 
     def move(self, old: ClusterKey, new: ClusterKey) -> None:
-        """Let a cluster keep its mute, if it has one, after it was saved or has got other addresses."""
+        """Transfer any mute to a cluster's new key after the cluster is saved or its addresses change."""
 
         def moved(mute: _Mute) -> _Mute:
             return replace(mute, cluster=new) if mute.cluster.matches(old) else mute

@@ -1,6 +1,6 @@
-"""What was delivered to each channel, and what is still due. Pure: `Notifier` stores and delivers it.
+"""Track delivered and pending notifications per channel. Performs no I/O; see `Notifier` for storage and delivery.
 
-Like Alertmanager's notification log, it only moves forward. So the logs of several gateways can be merged in any order.
+As in Alertmanager's notification log, updates are monotonic, so logs from several gateways can be merged in any order.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -18,15 +18,15 @@ from helios_desktop.core.monitor.clock import shifted
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ENTRIES: Final = 1_000
-"""If a channel fails for longer than it takes to have this many alerts, the oldest resolved ones are dropped."""
+"""Maximum number of log entries. If a failing channel causes an overflow, the oldest resolved alerts are dropped."""
 KEPT_ENTRIES: Final = 20
-"""This many finished entries are kept, so that a gateway with an older log does not send them again."""
+"""Number of fully delivered entries to retain, so that a gateway with a stale log does not resend them."""
 REPEAT_NS: Final = 3_600 * NS
-"""An alert about the monitor itself is repeated this often. While it lasts, silence does not mean that all is well."""
+"""Reminder interval for alerts about the monitor itself, during which silence does not imply a healthy cluster."""
 
 
 class Stage(NamedTuple):
-    """How far an alert has come. A later stage compares as greater."""
+    """An alert's position in its lifecycle. Later stages compare greater."""
 
     is_resolved: bool
     severity: Severity
@@ -35,26 +35,26 @@ class Stage(NamedTuple):
 
 _NOTHING: Final = Stage(is_resolved=False, severity=Severity.INFO, repeat=-1)
 _MAX_COUNT: Final = 2**62 - 1
-"""This is the limit of the counters in the log, which other recorders can write to.
+"""Upper bound for log counters, which other recorders can write.
 
-An odd number of votes means that an alert is over. Votes stop rising at this limit, so the limit is odd: otherwise
-a forged entry with the highest number would keep its alert open for ever.
+Must be odd: votes saturate at this value, and an odd count means that the alert has ended. With an even bound, a forged
+entry could keep its alert open forever.
 """
 _Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 
 
 class SentAlert(Struct, frozen=True):
-    """One alert, from its first notification until its end was delivered.
+    """A log entry that tracks one alert from its first notification until its resolution is delivered.
 
     Attributes:
         kind: The `Alert.kind`.
         subject: The `Alert.subject`.
-        active: The latest notification that says that the alert is active.
-        resolved: The notification of the end; None while the alert is active.
-        delivered: The channels that were set while the alert was active, with the stage that each has received.
-        votes: Rises to an odd number if a recorder proposes the end, and to an even number if one objects.
-        end_number: A sequence number that orders the resolved alerts, since the recorders' clocks can differ.
-        over: The troubles of `active` that a recorder has seen to be over.
+        active: The latest notification with active status.
+        resolved: The resolution notification, or None while the alert is active.
+        delivered: The last stage delivered to each channel that was configured while the alert was active.
+        votes: Incremented to an odd number when a recorder proposes resolution, and to an even number on objection.
+        end_number: Sequence number for ordering resolved alerts, since recorder clocks may differ.
+        over: Problems in `active` that a recorder has observed to end.
     """
 
     kind: AlertKind
@@ -68,26 +68,25 @@ class SentAlert(Struct, frozen=True):
 
     @property
     def key(self) -> AlertKey:
-        """The kind and the subject of the alert's condition, as in `Alert.key`."""
+        """The alert's `(kind, subject)` pair, as in `Alert.key`."""
         return self.kind, self.subject
 
     @property
     def objections(self) -> int:
-        """How many times a recorder proposed to resolve this alert and the proposal was rejected (see `votes`)."""
+        """The number of rejected proposals to resolve this alert (see `votes`)."""
         return self.votes // 2
 
     def announcement(self, trouble: AlertProblem, taken: Collection[str] = ()) -> str:
-        """Return the name in the log for trouble that a recorder has just found, such as `outage 2`.
+        """Return the numbered log name for a newly detected problem, such as `outage 2`.
 
-        The log numbers the occurrences, because a recorder may not have seen the earlier ones.
+        Occurrences are numbered by the log, because an individual recorder may have missed earlier ones.
 
         Args:
-            trouble: The trouble. If its `occurrence` is 0, its name is returned without a number.
-            taken: The names that this recorder has used for earlier occurrences.
+            trouble: The problem. If its `occurrence` is 0, its name is returned without a number.
+            taken: Names that this recorder has used for earlier occurrences.
 
         Returns:
-            The latest announced name of the trouble. If that name is in `over` or `taken`, the name with the next
-            number.
+            The problem's most recently announced name, or the next in sequence if that name is in `over` or `taken`.
         """
         if not trouble.occurrence:
             return trouble.name
@@ -101,7 +100,7 @@ class SentAlert(Struct, frozen=True):
         return following if has_ended and latest in self.active.troubles else latest
 
     def due(self, channel: AlertChannel) -> Notification | None:
-        """Return the next notification for the channel; None if the channel is up to date, or not in `delivered`.
+        """Return the next notification for the channel, or None if it is up to date or not in `delivered`.
 
         An alert that is already resolved is still sent as active first.
         """
@@ -114,13 +113,13 @@ class SentAlert(Struct, frozen=True):
         return None
 
     def due_end(self, channel: AlertChannel) -> Notification | None:
-        """Return the notification of the end, if the channel has received the alert but not its end; otherwise None."""
+        """Return the pending resolution for a channel that has already received the alert, or None."""
         stage = self.delivered.get(channel, _NOTHING)
         return None if stage == _NOTHING or stage.is_resolved else self.resolved
 
 
 NotificationLog = Annotated[dict[str, SentAlert], Meta(max_length=MAX_ENTRIES)]
-"""The sent alerts by id, oldest first."""
+"""Log entries keyed by alert ID, oldest first."""
 
 
 def _stage(notification: Notification) -> Stage:
@@ -128,18 +127,18 @@ def _stage(notification: Notification) -> Stage:
 
 
 def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
-    """Return the entry for a new alert. Nothing is due until `with_channels` adds channels.
+    """Create the log entry for a new alert. Nothing is due until `with_channels` adds channels.
 
     Args:
-        log: The existing entries, only read to choose an unused id.
+        log: The existing entries, used only to choose a unique ID.
         alert: The new alert.
         cluster: The cluster's name.
-        environment: The cluster's label, such as PROD; "" for none.
+        environment: The cluster's label, such as PROD, or "".
     """
     first_id = "-".join(filter(None, (cluster, alert.kind, alert.subject, str(alert.since_ns // NS))))
     alert_id = first_id
     times = 1
-    while alert_id in log:  # a crash loop, for example, is dated back to an earlier incident
+    while alert_id in log:  # IDs can collide, e.g. when a crash loop is backdated to an earlier incident
         times += 1
         alert_id = f"{first_id}-{times}"
     notification = Notification(cluster, environment, alert_id, alert.severity, alert.text, alert.since_ns)
@@ -151,8 +150,8 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
 def continued(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: frozenset[str] = frozenset()) -> SentAlert:
     """Return the updated notification log entry of an alert that is still active.
 
-    Another notification becomes due if the severity has risen, it is time for a reminder, or `troubles` has
-    a new name. Otherwise the entry is unchanged.
+    A new notification is queued if the severity has increased, a reminder is due, or `troubles` contains a new name.
+    Otherwise the entry is unchanged.
 
     Args:
         entry: The alert's entry so far.
@@ -179,22 +178,22 @@ def continued(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: frozens
 
 
 def with_channels(entry: SentAlert, channels: Iterable[AlertChannel]) -> SentAlert:
-    """Return the entry with these channels added. New ones count as not notified yet; others are unchanged."""
+    """Return a copy of the entry with any new channels added as not yet notified."""
     return replace(entry, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
 
 
 def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
-    """Return the entry with this recorder's vote on ending the alert, for other recorders that share the log.
+    """Return the entry with this recorder's vote on resolving the alert, for other recorders that share the log.
 
     Args:
         entry: The entry of an active alert. The vote changes only `votes`, and does not resolve the alert.
-        is_over: True proposes the end. False objects to a pending proposal, and does nothing without one.
+        is_over: True proposes resolution. False objects to a pending proposal, and does nothing without one.
     """
     return entry if entry.votes % 2 == is_over else replace(entry, votes=min(entry.votes + 1, _MAX_COUNT))
 
 
 def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
-    """Return a resolved entry with an `end_number` after all in `log`, or an active entry unchanged.
+    """Return a resolved entry with the next `end_number` assigned. Active entries are returned unchanged.
 
     Call this when an alert ends. `log` must not be empty, and is not modified.
     """
@@ -204,22 +203,22 @@ def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
 
 
 def ended(entry: SentAlert, text: str, until_ns: EpochNs, *, is_end_seen: bool = True) -> SentAlert:
-    """Return the entry with the notification of the alert's end.
+    """Return a copy of the entry with a resolution notification.
 
     Args:
         entry: The entry of the active alert.
-        text: The alert's final sentence, without the cluster's name, such as "n1 was stopped for 20 s."
-        until_ns: When the condition ended. A time before its start is raised to the start.
+        text: The alert's final description, without the cluster's name, such as "n1 was stopped for 20 s."
+        until_ns: End time of the condition. Clamped so that it does not precede the start.
         is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
     """
-    until_ns = max(until_ns, entry.active.since_ns)  # the clock can have been set back
+    until_ns = max(until_ns, entry.active.since_ns)  # the clock may have been set back
     return replace(entry, resolved=replace(entry.active, text=text, until_ns=until_ns, is_end_seen=is_end_seen))
 
 
 def moved(entry: SentAlert, by_ns: int) -> SentAlert:
-    """Return the entry with `by_ns` added to its times, to follow a correction of the clock.
+    """Return the entry with its timestamps shifted by `by_ns` after a clock adjustment.
 
-    The id stays. A negative shift is limited so that no time lies before the epoch.
+    The ID is unchanged. Negative shifts are clamped at the epoch.
     """
     return shifted(entry, max(by_ns, -entry.active.since_ns))
 
@@ -227,7 +226,7 @@ def moved(entry: SentAlert, by_ns: int) -> SentAlert:
 def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notification) -> SentAlert:
     """Return a copy of `entry` whose `delivered` records that `channel` has accepted `notification`.
 
-    If a later notification was already delivered there, that record stays. Notifications are ordered by
+    If a later notification was already delivered there, its record is kept. Notifications are ordered by
     whether the alert is resolved, then by severity, then by `repeat`.
     """
     stage = max(_stage(notification), entry.delivered.get(channel, _NOTHING))
@@ -237,7 +236,7 @@ def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notific
 def merged(own: NotificationLog, other: NotificationLog) -> NotificationLog:
     """Return the union of two notification logs, without modifying them.
 
-    An alert that is in both gets one entry, with the furthest progress of its notifications and deliveries.
+    For an alert in both logs, the most advanced notification and delivery state wins.
     """
     return own | {key: _merged(own[key], entry) if key in own else entry for key, entry in other.items()}
 
@@ -272,10 +271,10 @@ def pruned(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[No
 
     Args:
         log: The log, which is not modified.
-        channels: The channels that are set. A resolved entry is finished if nothing is due at any of them.
+        channels: The configured channels. A resolved entry is finished if nothing is due on any of them.
 
     Returns:
-        The remaining log, oldest first, and how many unfinished entries had to be dropped.
+        The remaining log, oldest first, and the number of unfinished entries dropped.
     """
     entries = sorted(log.items(), key=lambda item: (item[1].active.since_ns, item[0]))
     ends = sorted((entry.end_number, entry.resolved.until_ns or 0, key) for key, entry in entries if entry.resolved)

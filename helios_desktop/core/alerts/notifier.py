@@ -1,7 +1,7 @@
-"""Delivers each alert of a cluster, and its end, at least once.
+"""At-least-once delivery of alerts and their resolutions.
 
-Delivery is state, not an event: each check compares the alerts with the notification log, and each channel is sent what
-the log says that it lacks. So a restart, a take-over by another gateway and an outage of the webhook are the same case.
+Delivery is level-triggered: each check reconciles the alerts with the notification log, and each channel is sent
+whatever it has not yet received. Restarts, gateway failovers and webhook outages therefore share one code path.
 """
 
 import asyncio
@@ -42,12 +42,12 @@ from helios_system.tasks import keep_running
 from helios_system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
-"""For this many checks, a notification is left to the sending gateway, which may lack a channel or a route."""
+"""Number of checks before a standby sends a notification itself. The active gateway may lack a channel or route."""
 _SAVE_WAIT_S: Final = 2.0
-"""A notification waits at most this long for the log to be written. A disk that hangs must not keep it back."""
+"""Maximum wait for the log to be saved before sending, so that a hung disk cannot block notifications."""
 _SAVE_RETRY_S: Final = 5.0
 _RESERVED_BYTES: Final = 64 * 1024
-"""The file is padded to this size, so that it can be overwritten while the disk is full."""
+"""Size to which the log file is padded, so that it can be overwritten in place when the disk is full."""
 _MAX_BYTES: Final = 16 * 1024 * 1024
 _MAX_RETRY_AFTER_S: Final = 600.0
 
@@ -60,20 +60,20 @@ def local_time() -> datetime:
 
 
 class Notifier:
-    """Sends the alerts of one cluster to the webhook and the command in the settings, while `run` runs.
+    """Delivers one cluster's alerts to the configured webhook and command. Start it with `run`.
 
-    Each channel is retried independently until it accepts a notification. So a channel can get a notification twice, if
-    its response was lost or the process was killed.
+    Each channel is retried independently until delivery succeeds. A channel may therefore receive duplicates if a
+    response is lost or the process is killed.
 
     Args:
-        settings: Called for each attempt, so that changes take effect immediately.
-        path: The file of the notification log, which the constructor reads; None keeps the log in memory.
-        is_sending: Returns False while another gateway sends the cluster's alerts. Then this notifier sends only
-            `OWN_KINDS`, and what is still due after `STANDBY_CHECKS`.
-        is_muted: Returns True while the user has muted the cluster. That is like quiet hours, except that a channel
-            still gets the end of an alert that it has received.
+        settings: Returns the current settings. Called for each attempt, so that changes take effect immediately.
+        path: Notification log file, loaded on construction, or None to keep the log in memory.
+        is_sending: Returns False while another gateway sends the cluster's alerts. This notifier then sends only
+            `OWN_KINDS` and notifications still pending after `STANDBY_CHECKS`.
+        is_muted: Returns True while the cluster is muted. Muting works like quiet hours, except that resolutions of
+            already delivered alerts are still sent.
         now: Returns the local time, for quiet hours.
-        sleep: Waits for the given seconds between retries.
+        sleep: Async sleep function used between retries.
     """
 
     def __init__(
@@ -108,40 +108,40 @@ class Notifier:
         self._last_saved_path = path
         self._save_problem = ""
 
-    # The state of delivery
+    # Delivery status
 
     @property
     def problems(self) -> tuple[str, ...]:
-        """Sentences that say why alerts do not arrive, or may get lost; none if all is well. They have no secrets."""
+        """Messages describing current delivery and storage failures. They contain no secrets."""
         failures = (f"{channel_name(channel)}: {text}" for channel, text in self._failures.items())
         return tuple(filter(None, (*failures, self._save_problem)))
 
     @property
     def due_counts(self) -> dict[str, int]:
-        """How many alerts wait for delivery (see `due_count`), by the `AlertChannel` value of each set channel."""
+        """The number of alerts pending delivery on each configured channel. See `due_count`."""
         return {channel: self.due_count(channel) for channel in channels_of(self._settings())}
 
     def due_count(self, channel: AlertChannel) -> int:
-        """Return for how many alerts this process has a notification that the channel has not accepted yet."""
+        """Return the number of alerts that this process still has to deliver to the channel."""
         return len(self._due(channel))
 
     @property
     def unfinished_kinds(self) -> set[AlertKind]:
-        """The kinds of the alerts whose end a channel has not received yet."""
+        """The kinds of all alerts that are still active or have undelivered notifications."""
         channels = channels_of(self._settings())
         return {entry.kind for entry in self._entries.values() if not entry.resolved or any(map(entry.due, channels))}
 
     def is_muted(self, key: AlertKey) -> bool:
-        """Return whether a mute holds back the alert with this key."""
+        """Return whether the alert with this key is muted."""
         return self._is_muted() or key in self._muted_keys
 
-    # The notification log
+    # Notification log
 
     @property
     def shared_log(self) -> NotificationLog:
-        """A copy of the notification log, by alert id, for the `merge` of another gateway that watches the cluster.
+        """A copy of the notification log for other gateways to `merge`, keyed by alert ID.
 
-        Alerts of `OWN_KINDS` are left out, because each gateway sends these for itself.
+        Excludes `OWN_KINDS`, which each gateway sends independently.
         """
         return {key: entry for key, entry in self._entries.items() if entry.kind not in OWN_KINDS}
 
@@ -151,9 +151,9 @@ class Notifier:
         self._replace(notification_log.merged(self._entries, shared))
 
     def shift(self, by_ns: int) -> None:
-        """Add `by_ns` to the times in the notification log, so that durations and reminders stay right.
+        """Shift the log's timestamps after a clock adjustment, to keep durations and reminders correct.
 
-        Call this when the clock was corrected. `by_ns` is negative if the clock was set back.
+        `by_ns` is negative if the clock was set back.
         """
         self._replace({key: notification_log.moved(entry, by_ns) for key, entry in self._entries.items()})
 
@@ -162,8 +162,8 @@ class Notifier:
 
         Args:
             source: The cluster that was checked.
-            alerts: The first result of `check_alerts`.
-            changed: The second result of `check_alerts`.
+            alerts: The alert state returned by `check_alerts`.
+            changed: The changed alerts returned by `check_alerts`.
         """
         settings = self._settings()
         config = source.config
@@ -175,7 +175,7 @@ class Notifier:
         if self._is_muted():
             self._muted_keys = set(alerts.active)
         else:
-            # An alert stays active for a while after a repair. That must not page anybody when the mute ends.
+            # Alerts stay active briefly after recovery. Keep them muted so that nobody is paged when the mute expires.
             self._muted_keys &= ending_keys(alerts, source.state)
 
         active = alerts.active.values() if channels and not settings.is_quiet(self._now()) else ()
@@ -221,11 +221,11 @@ class Notifier:
             self._is_saved.clear()
             self._is_changed.set()
 
-        # Even if the log is unchanged, quiet hours or a mute can end, settings can change, and a take-over can occur.
+        # Even with an unchanged log, a failover, new settings or the end of quiet hours or a mute may require sending.
         for channel, wake in self._wake.items():
             if self._due(channel):
                 wake.set()
-            elif not self._undelivered(channel):  # a take-over by another gateway does not repair the channel
+            elif not self._undelivered(channel):  # failing over to another gateway does not fix the channel
                 self._failures.pop(channel, None)
 
     def _due(self, channel: AlertChannel) -> dict[str, Notification]:
@@ -251,7 +251,7 @@ class Notifier:
     # Saving and delivering
 
     def move(self, path: Path | None) -> None:
-        """Keep the notification log in the file `path` from now on, together with what that file already has."""
+        """Move the notification log to `path`, merging it with any entries already stored there."""
         if path is None or path == self._path:
             return
         self._path = path
@@ -305,7 +305,7 @@ class Notifier:
         attempts = Counter[str]()
         while True:
             if self._due(channel) and not self._save_problem:
-                # Otherwise a kill could leave an alert at the receiver that no later run knows of.
+                # Save first, or a kill could leave the receiver with an alert that no later run will resolve.
                 await wait_at_most(_SAVE_WAIT_S, self._is_saved.wait())
             due = self._due(channel)
             if not due:
@@ -313,7 +313,7 @@ class Notifier:
                 await self._wake[channel].wait()
                 continue
 
-            # The oldest first, unless it has failed: a receiver that rejects one notification still gets the others.
+            # Pick the oldest with the fewest failures, so that one rejected notification cannot block the rest.
             key = min(due, key=lambda candidate: attempts[candidate])
             try:
                 await deliver(channel, self._settings(), due[key])
@@ -340,7 +340,7 @@ class Notifier:
 
 def _read(path: Path) -> NotificationLog:
     try:
-        check_trusted(path)  # its texts are passed to the command
+        check_trusted(path)  # its contents are passed to the alert command
         if not path.is_file():
             return {}
         with path.open("rb") as file:
@@ -359,5 +359,5 @@ def _write(path: Path, log: NotificationLog) -> None:
     except OSError:
         if not path.is_file() or len(data) > path.stat().st_size:
             raise
-        with path.open("r+b") as file:  # needs no new blocks
+        with path.open("r+b") as file:  # overwriting in place needs no free space
             file.write(data.ljust(path.stat().st_size))

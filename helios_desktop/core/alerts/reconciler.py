@@ -1,12 +1,12 @@
-"""Decides how the alerts of one recorder change a notification log that others can share. No input or output.
+"""Reconcile one recorder's alerts with a notification log shared between recorders. Performs no I/O.
 
-Recorders watch independently, so they can disagree about anything, including the time. An alert therefore matches the
-unresolved entry with its key, and waits are counted in checks.
+Recorders monitor independently and may disagree about anything, including the time. Alerts are therefore matched to
+unresolved entries by key, and delays are measured in checks.
 
-- The lease holder enters at once what it sees begin, worsen or end. A standby enters what is still missing later.
-- Any other end is proposed first. A recorder that still sees the trouble objects.
-- If trouble outlasts the end that another recorder saw, it becomes a new alert.
-- Within an alert, each recorder marks the troubles that it sees to be over. Whoever finds one again has news.
+- The lease holder logs new, escalated and resolved alerts immediately. A standby adds anything missing after a delay.
+- Any other resolution must be proposed first. A recorder that still sees the problem objects.
+- A problem that persists after another recorder has resolved it becomes a new alert.
+- Within an alert, each recorder marks the problems that it has seen end. Detecting one again counts as a recurrence.
 """
 
 import socket
@@ -30,31 +30,37 @@ from helios_desktop.core.model.health import Health
 from helios_protocol.timestamps import NS
 
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
-"""These alerts are about this process, so no other recorder can send or resolve them."""
+"""Alert kinds that concern only this process, and which other recorders cannot send or resolve."""
 UNSEEN_END_CHECKS: Final = 15
-"""An alert must seem over for this many checks if its end was not just seen. Some rules need that long to find it."""
+"""Number of consecutive clear checks needed to resolve an alert whose end was not just observed.
+
+Some rules take this long to detect a problem.
+"""
 LAG_CHECKS: Final = 20
-"""Two recorders can see the same change this many checks apart."""
+"""Maximum expected lag, in checks, between two recorders observing the same change."""
 EXCHANGE_CHECKS: Final = 10
-"""Within this many checks, a change of the log reaches the other recorders, and their reaction comes back."""
+"""Maximum round-trip time, in checks, for a log change to reach the other recorders and be answered."""
 _OVER_CHECKS: Final = 3
-"""A trouble is over if it is absent for this many checks. A shorter pause does not end it for one recorder either."""
+"""Number of consecutive checks without a problem before it counts as ended.
+
+A lone recorder also ignores shorter gaps.
+"""
 
 
 @dataclass(frozen=True)
 class AlertCheck:
-    """What a recorder knows after one check.
+    """The result of one alert check, as input to the `Reconciler`.
 
     Attributes:
         cluster: The cluster's name.
-        environment: The cluster's label, such as PROD; "" for none.
+        environment: The cluster's label, such as PROD, or "".
         state: The state that was checked.
-        alerts: The first result of `check_alerts`.
-        changed: The alerts that began, got worse or were resolved with this check.
-        wanted: The active alerts that can get a new entry now, according to the settings.
-        channels: The channels that are set.
+        alerts: The alert state returned by `check_alerts`.
+        changed: The alerts that fired, escalated or were resolved in this check.
+        wanted: The active alerts that the settings currently allow to be sent.
+        channels: The configured channels.
         has_lease: Whether this recorder sends the cluster's alerts; False for a standby.
-        muted: The keys of the alerts that a mute holds back. Their entries get no updates, but can be resolved.
+        muted: The keys of muted alerts. Their entries get no updates, but can be resolved.
     """
 
     cluster: str
@@ -68,13 +74,14 @@ class AlertCheck:
     muted: Collection[AlertKey] = ()
 
     def decides(self, kind: AlertKind) -> bool:
-        """Return whether this recorder is responsible for alerts of this kind: with the lease, or for `OWN_KINDS`."""
+        """Return whether this recorder is responsible for `kind`: always for `OWN_KINDS`, otherwise as lease holder."""
         return self.has_lease or kind in OWN_KINDS
 
     def can_see(self, alert: Alert) -> bool:
-        """Return False for an incident's alert while no observer `is_reporting`, otherwise True.
+        """Return whether this recorder has the data to confirm the alert.
 
-        An incident stays open without data, so its active alert then does not prove that the trouble continues.
+        False for an incident alert while no observer is reporting. Incidents stay open without data, so an active
+        alert then does not imply that the problem is ongoing.
         """
         return alert.kind != "incident" or any(map(is_reporting, self.state.active_observers))
 
@@ -83,7 +90,7 @@ class AlertCheck:
         return alert.key not in ending_keys(self.alerts, self.state)
 
     def end_of(self, number: int | None) -> Alert | None:
-        """Return the resolved alert with this `Alert.number`; None if it is active or unknown, or `number` is None."""
+        """Return the resolved alert with this `Alert.number`, or None if there is none."""
         return next((alert for alert in reversed(self.alerts.resolved) if alert.number == number), None)
 
     def worded(self, alert: Alert) -> Alert:
@@ -109,13 +116,13 @@ class Reconciler:
 
     def __init__(self) -> None:
         self._numbers: dict[str, int] = {}
-        """The number of the alert that last matched each unresolved entry."""
+        """Number of the most recently matched alert, by unresolved entry ID."""
         self._entered: dict[AlertKey, Alert] = {}
-        """The active alerts, as they were when they last matched an entry."""
+        """Snapshot of each active alert from when it last matched an entry."""
         self._announcements: dict[str, dict[tuple[int, AlertProblem], str]] = {}
-        """For each unresolved entry, its names for the troubles of this run, by the number of their alert."""
+        """Log names assigned to this run's problems, by unresolved entry ID and then by `(alert number, problem)`."""
         self._waiting: dict[int, Alert] = {}
-        """By number, the alerts that are left to the lease holder for now. They can be over."""
+        """Alerts deferred to the lease holder, by number. They may have ended since."""
         self._checks_with_data = 0
         self._counts = Counter[Hashable]()
         self._previous_counts = Counter[Hashable]()
@@ -123,7 +130,7 @@ class Reconciler:
     def reconcile(self, log: NotificationLog, check: AlertCheck) -> NotificationLog:
         """Return a new notification log, with entries added, updated and resolved according to a check's alerts.
 
-        Call this exactly once per `check_alerts`, because waits are counted in calls. `log` is not modified, and
+        Call this exactly once per `check_alerts`, because delays are measured in calls. `log` is not modified, and
         nothing is sent or saved.
         """
         self._previous_counts = self._counts
@@ -153,7 +160,7 @@ class Reconciler:
         return log
 
     def _count(self, *what: Hashable) -> int:
-        """Return in how many consecutive checks this was counted, including the present check."""
+        """Record a key for this check, and return the number of consecutive checks in which it was recorded."""
         self._counts[what] = self._previous_counts[what] + 1
         return self._counts[what]
 
@@ -166,7 +173,7 @@ class Reconciler:
             if alert.key not in open_keys and alert.key not in check.alerts.cleared and self._is_new(alert, check):
                 candidates[alert.number] = check.worded(alert)
 
-        # A standby that began to watch after members were lost only knows that it gets no data from them.
+        # A standby started after the members were lost sees only a lack of data, not the incident.
         is_loss_explained = not check.has_lease and ("incident", HEALTH) in open_keys
         for number, alert in candidates.items():
             if alert.key in open_keys or (is_loss_explained and alert.kind == "observer_lost"):
@@ -178,7 +185,7 @@ class Reconciler:
                 self._waiting[number] = alert
 
     def _is_new(self, alert: Alert, check: AlertCheck) -> bool:
-        """Return False if another recorder has merely seen the end of this alert sooner."""
+        """Return whether the alert needs a new entry, rather than just lagging behind another recorder's resolution."""
         entered = self._entered.get(alert.key)
         if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):
             return True
@@ -186,11 +193,11 @@ class Reconciler:
         return is_seen and self._count("outlasting", alert.number) > LAG_CHECKS
 
     def _over(self, entry: SentAlert, check: AlertCheck) -> Iterator[str]:
-        """Yield the announced troubles that are over."""
+        """Yield the names of announced problems that have ended."""
         key = entry.active.id
         is_working = check.state.health.level not in {Health.UNKNOWN, Health.CRITICAL}
         for name in entry.active.troubles - entry.over:
-            # What another recorder has just announced may not have been found here yet, unless this one came later.
+            # Allow time to detect a problem announced by another recorder, unless this recorder started later.
             is_old = self._count("announced", key, name) >= min(self._checks_with_data, LAG_CHECKS)
             is_absent = is_working and check.alerts.present.isdisjoint((name, name.rpartition(" ")[0]))
             has_ended = is_absent and self._count("absent", key, name) >= _OVER_CHECKS
@@ -216,7 +223,7 @@ class Reconciler:
         return updated if is_missing and self._count("update", entry.active.id) > LAG_CHECKS else entry
 
     def _ended(self, entry: SentAlert, check: AlertCheck) -> SentAlert:
-        """Return an entry without an active alert, resolved if there is enough evidence for that."""
+        """Update an entry that has no active alert, resolving it once there is enough evidence."""
         active = entry.active
         seen = check.end_of(self._numbers.get(active.id))
         if seen is None:

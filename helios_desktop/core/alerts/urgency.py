@@ -1,4 +1,4 @@
-"""Decides what in an incident is worth waking somebody up for. `docs/explanation/incidents.md` says it for users."""
+"""Decide which problems in an incident warrant a notification. See `docs/explanation/incidents.md`."""
 
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
@@ -12,11 +12,11 @@ from helios_desktop.core.model.incident import FindingSpan, Incident
 from helios_protocol.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60
-"""Mere slowness must fill this much of twice that time. Cloud disks stall for seconds on any ordinary day."""
+"""Seconds of slowness needed for an alert, within a window twice as long. Cloud disks routinely stall for seconds."""
 _FAILING_FOR_S: Final = 15
-"""This replaces `SLOW_FOR_S` if writes fail for no other known reason. It is twice etcd's request timeout, 7 s."""
+"""Threshold used instead of `SLOW_FOR_S` if writes fail with no other known cause. Twice etcd's 7 s request timeout."""
 _MAX_REPEATS: Final = 2
-"""Within an incident, the same trouble is announced at most this often, unless it is critical."""
+"""Maximum number of notifications for the same non-critical problem within an incident."""
 _SLOW: Final = "slow"
 _LOST: Final = "lost"
 _NETWORK: Final = "network"
@@ -24,13 +24,13 @@ PAST_OUTAGE: Final = "past outage"
 
 
 class Urgency(NamedTuple):
-    """The trouble of an incident that was found at the last tick.
+    """An incident's problems and their severity as of the last tick.
 
     Attributes:
-        severity: The highest severity that has lasted long enough; NOTICE if none has.
-        due: The troubles that have lasted long enough for a notification.
-        named: `due`, and the other troubles that a notification would mention now. A trouble that was mentioned needs
-            no notification of its own.
+        severity: The highest sustained severity, or NOTICE if no problem has persisted long enough.
+        due: Problems that have persisted long enough to trigger a notification.
+        named: `due`, plus any other problems that a notification sent now would mention. Once mentioned, a problem
+            needs no separate notification.
     """
 
     severity: Severity
@@ -39,11 +39,11 @@ class Urgency(NamedTuple):
 
 
 def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
-    """Return the troubles of an incident that call for a notification, and their severity.
+    """Return the problems in an incident that warrant a notification, and their severity.
 
     Args:
         incident: An open incident.
-        now_ns: The exact time of the last tick. A trouble counts only if its rule fired at that tick, except for past
+        now_ns: The exact time of the last tick. A problem counts only if its rule fired at that tick, except for past
             outages that were not announced.
     """
     troubles = _troubles(incident)
@@ -52,14 +52,14 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
 
     severity, due, named = _slowness(troubles.pop(_SLOW, []), slow_for_s, now_ns)
     for name, spans in troubles.items():
-        if name == _NETWORK:  # links fail and recover all the time if packets are lost
+        if name == _NETWORK:  # links flap constantly under packet loss
             trouble = AlertProblem(name)
             has_lasted = _has_lasted(spans)
         else:
             *earlier_runs, last_run = runs(spans)
             occurrence = min(1 + sum(map(_has_lasted, earlier_runs)), _MAX_REPEATS)
             has_lasted = _has_lasted(spans if occurrence == 1 else last_run)
-            # An earlier blip may have been mentioned beside other trouble, which must not mute this loss.
+            # An earlier blip may have been mentioned alongside another problem. That must not suppress this loss.
             if any(span.severity is Severity.CRITICAL for span in last_run):
                 occurrence += len(earlier_runs)
             elif earlier_runs:
@@ -78,7 +78,7 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
 
 
 def _unannounced_outages(incident: Incident) -> int:
-    """Return how many serious outages were only proved when they were over, by uptimes or by the commit index."""
+    """Count the serious outages that were confirmed only after they ended, from uptimes or the commit index."""
     critical = [span for span in incident.spans if span.severity is Severity.CRITICAL]
     count = 0
     for outage in incident.outages:
@@ -106,7 +106,7 @@ def may_continue(incident: Incident, announced: Collection[str]) -> bool:
 
 
 def _slowness(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> Urgency:
-    """Return the urgency of slowness: that of the cluster as a whole, and that of each further member."""
+    """Evaluate the urgency of slowness, both cluster-wide and per member."""
     if not _is_slow_for(spans, for_s, now_ns):
         return Urgency(Severity.NOTICE, frozenset(), frozenset())
 
@@ -127,7 +127,7 @@ def _troubles(incident: Incident) -> dict[str, list[FindingSpan]]:
         if span.severity > Severity.NOTICE and span.cause in RULES:
             troubles.setdefault(_trouble_name(span), []).append(span)
 
-    # The notification about a pattern stands for all further losses of its member.
+    # A pattern's notification covers all further losses of the same member.
     for span in incident.spans:
         if span.is_lasting and is_pattern(span):
             troubles.pop(f"{_LOST} {span.node}", None)
@@ -138,7 +138,7 @@ def _trouble_name(span: FindingSpan) -> str:
     rule = RULES[span.cause]
     if rule.is_permanent or rule.is_pattern or (span.severity is Severity.CRITICAL and rule.scope is Scope.CAUSE):
         return rule.name
-    if "stopped" in rule.explains:  # a member that cannot run is worse news than a member that is down
+    if "stopped" in rule.explains:  # a member that cannot start is more serious than one that is merely down
         return f"{rule.name} {span.node}"
     if span.is_lost:
         return f"{_LOST} {span.node}"
