@@ -1,1 +1,1 @@
-"""The program `helios-gateway`: the demo server and the recorder."""
+"""The `helios-gateway` service, which runs as a demo server or as a recorder."""

@@ -1,4 +1,4 @@
-"""The command `helios-gateway`."""
+"""Entry point of `helios-gateway`."""
 
 import sys
 

@@ -1,4 +1,4 @@
-"""The command line of `helios-gateway`. It imports the service only to serve, because that takes a second."""
+"""Command-line interface of `helios-gateway`. The service is imported lazily, since it takes a second to load."""
 
 import contextlib
 import dataclasses
@@ -35,19 +35,19 @@ _KEYS: Final[Mapping[str, "KeyPath"]] = {
     "speed": ("cluster", "speed"),
     "random_faults": ("cluster", "random_faults"),
 }
-"""Each option overrides this configuration key."""
+"""Configuration key overridden by each command-line option."""
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run the command. Return 0, 1 for an error, or 2 for a wrong command line or configuration.
+    """Run `helios-gateway` and return the exit code: 0 on success, 1 on failure, 2 for invalid usage or configuration.
 
-    `arguments` excludes the program's name; None means `sys.argv[1:]`. Errors are printed on one line.
+    `arguments` defaults to `sys.argv[1:]`. Errors are printed on one line.
     """
     with escaped_output():
         try:
             run_program(command, PROGRAM, arguments)
         except click.ClickException as error:
-            message = error.format_message().replace("\n\t", " ")  # click lists choices on lines of their own
+            message = error.format_message().replace("\n\t", " ")  # Click puts each choice on its own line
             print(f"{PROGRAM}: {message}", file=sys.stderr, flush=True)
             return error.exit_code
         except click.Abort:
@@ -128,7 +128,7 @@ def _serve(options: Mapping[str, Any]) -> None:
     from helios_desktop.service.config import loader  # noqa: PLC0415 - slow
 
     register_plugins()
-    # The defaults of the limits depend on the number of open files, so raise it first.
+    # The default limits derive from the open file limit, so raise it first.
     raise_open_files()
     if "print_config" in options:
         write_output(sys.stdout, loader.example_config())

@@ -1,4 +1,4 @@
-"""What the web page of `helios-gateway` shows about a cluster: the headline, the members and the incidents."""
+"""Build and stream the data for the gateway's web page: cluster health, members and incidents."""
 
 import asyncio
 import random
@@ -38,16 +38,16 @@ _Steps = list[dict[str, str]]
 
 
 class Overview:
-    """Describes one cluster for the web page. It keeps the latest incidents, which `add` updates.
+    """View model for one cluster on the web page. Tracks the latest incidents, which `add` updates.
 
     Args:
         name: The cluster's name.
-        environment: The label of the cluster's environment, such as "DEMO".
-        rows: The incidents that are already known.
+        environment: The cluster's environment label, such as "DEMO".
+        rows: The initial incidents.
 
     Attributes:
-        unread: A journal with incidents that may be missing here, or None. The caller sets it. It is read in the
-            background at the next `rows` or `describe`, so only when a page is open.
+        unread: Journal to load earlier incidents from, or None. Set by the caller. Loaded in the background on the next
+            `rows` or `describe` call, so it is read only if a page is open.
     """
 
     def __init__(self, name: str, environment: str, rows: Iterable[IncidentRow] = ()) -> None:
@@ -62,7 +62,7 @@ class Overview:
         self._merge(rows)
 
     def add(self, events: Iterable[Event]) -> None:
-        """Apply the events that are about incidents, as they are recorded."""
+        """Update the incident list from newly recorded events."""
         if rows := incident_rows(events):
             self._merge(rows)
 
@@ -71,7 +71,7 @@ class Overview:
         await self._tasks.close()
 
     def rows(self) -> tuple[list[IncidentRow], bool]:
-        """Return the recorded incidents, the latest first, and whether older ones are still being read."""
+        """Return the recorded incidents, newest first, and whether older incidents are still loading."""
         if self.unread is not None and not self._is_reading:
             self._tasks.start(self._read(self.unread), "reading incidents")
             self.unread = None
@@ -83,12 +83,12 @@ class Overview:
 
         Args:
             state: The cluster's current state.
-            now_ns: The current time, for the health and for ages.
+            now_ns: The current time, used to evaluate health and compute ages.
 
         Returns:
             An object with `cluster`, `environment`, `health`, `writes`, `headline`, `detail`, `since`, `age`,
-            `members`, `incidents` (at most `MAX_INCIDENTS`: open before closed, the latest first), `advice` (the steps
-            for each of `incidents`) and `is_reading` (True while older incidents can be missing).
+            `members`, `incidents` (at most `MAX_INCIDENTS`: open before closed, newest first), `advice` (the steps
+            for each of `incidents`) and `is_reading` (True while older incidents are loading).
         """
         rows, is_reading = self.rows()
         lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
@@ -142,7 +142,7 @@ class Overview:
         self._past_steps = {}
 
     def _advise(self, past: list[IncidentRow], state: ClusterState) -> list[_Steps]:
-        """Return the steps for past incidents. They are computed again if the members or their capabilities change."""
+        """Return the advice steps for past incidents, cached until the members or their capabilities change."""
         basis = state.members, [observer.capabilities for observer in state.observers.values()]
         if basis != self._past_steps_basis:
             self._past_steps = {}
@@ -183,7 +183,7 @@ class OverviewStream(Stream):
     """The WebSocket stream that sends `overview` messages to the gateway's web page.
 
     Args:
-        describe: Returns a new result of `Overview.describe` for each message; None if there is no data yet.
+        describe: Returns a fresh `Overview.describe` result for each message, or None if there is no data yet.
     """
 
     needs_live_data = False
@@ -191,7 +191,7 @@ class OverviewStream(Stream):
     def __init__(self, describe: Callable[[], dict[str, Any] | None]) -> None:
         self._describe = describe
         self._advice: object = None
-        """The advice that all open pages have."""
+        """The advice most recently sent to all clients."""
 
     def __str__(self) -> str:
         return "the web page"
@@ -201,14 +201,14 @@ class OverviewStream(Stream):
         return _PROTOCOL if _PROTOCOL in offered else ""
 
     def first_message(self) -> StreamMessage:
-        """Return an `overview` message for a new client, with the whole result of `describe` (which can be None)."""
+        """Return the initial `overview` message for a new client, with the full `describe` result (possibly None)."""
         self._advice = None
         return StreamMessage(self, "overview", self._describe())
 
     def periodic_message(self) -> StreamMessage:
-        """Return an `overview` message for all clients. `advice` is left out if they already have it.
+        """Return an `overview` message for all clients, omitting `advice` if it is unchanged.
 
-        There is a message even if nothing has changed, or a calm cluster would look like a silent gateway.
+        Sent even if nothing has changed, so that clients can tell a stable cluster from an unresponsive gateway.
         """
         overview = self._describe()
         if overview is not None:
@@ -221,13 +221,13 @@ class OverviewStream(Stream):
 
 
 class WatchedSimulation(SimulatedCluster):
-    """A `SimulatedCluster` that also monitors itself to compute the web page's data, while `run` runs.
+    """A `SimulatedCluster` that monitors itself to provide data for the web page.
 
     Args:
         simulation: The simulation to advance and serve.
         now_ns: Returns the wall-clock time.
         speed: Simulated seconds per second.
-        description: One line that is printed at the start, such as "a simulated cluster of 3 nodes".
+        description: One-line description printed at startup, such as "a simulated cluster of 3 nodes".
     """
 
     def __init__(
@@ -269,7 +269,7 @@ class _SimulationMonitor:
         self._state = ClusterState(now_ns=time.time_ns())
 
     def describe(self) -> dict[str, Any]:
-        """Return the page's data. Every node reports its status first."""
+        """Poll every node's status and return the web page data."""
         now_ns = time.time_ns()
         for node in self._cluster.members():
             self._observer.send_status(node)
@@ -282,7 +282,7 @@ class _SimulationMonitor:
 
 
 def simulate(settings: ClusterSettings) -> WatchedSimulation:
-    """Create a simulated cluster from the section [cluster], led by node1. Call its `run` to advance it."""
+    """Create a simulated cluster from the [cluster] settings, with node1 as leader. Call its `run` to start it."""
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
     # The port serves node1, and only a leader has latencies to show.
     simulation = Simulation(

@@ -1,4 +1,4 @@
-"""What `helios-gateway` can serve besides the simulation. This is the only place that imports it."""
+"""Workload plugins for `helios-gateway`. Only this module imports the recorder."""
 
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Final
@@ -11,7 +11,8 @@ from helios_gateway.gateway import Workload
 PLUGINS: Final[list[Callable[[Config, Mapping[str, str], SourceOptions], Awaitable[Workload | None]]]] = [
     open_recorder,
 ]
-"""Each gets the arguments of `serve`, and returns None if the configuration is not for it.
+"""Workload factories, tried in order.
 
-A plugin can raise `SourceError`.
+Each takes the configuration, secrets and connection options passed to `serve`. It returns None if the configuration
+does not apply to it, and may raise `SourceError`.
 """

@@ -1,4 +1,4 @@
-"""Runs the gateway as a service: signals, reload of the configuration, graceful shutdown, and systemd notifications."""
+"""Run the gateway as a service, with signal handling, config reload, graceful shutdown and systemd notifications."""
 
 import asyncio
 import logging
@@ -34,12 +34,15 @@ _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
 _SERVING: Final = "serving"
 _PINGS_PER_DEADLINE: Final = 10
-"""A ping is left out while a cluster is late. With the usual two, one late tick would end the gateway of all."""
+"""Number of watchdog pings per systemd deadline.
+
+Pings are skipped while a cluster lags. With the customary two, one late tick would get the whole gateway killed.
+"""
 _SHUTDOWN_S: Final = 5.0
-"""After the clients have disconnected, the rest of the shutdown gets this long."""
+"""Time allowed for the rest of the shutdown after clients have disconnected."""
 _log = logging.getLogger(__name__)
 START_ERRORS: Final = (PortError, SourceError, AccountFileError, CertificateError, MetricsTokenError)
-"""These errors keep a gateway with a valid configuration from starting. Their texts are messages for the user."""
+"""Exceptions that can prevent startup despite a valid configuration. Their messages are user-facing."""
 
 
 class SystemdNotifier:
@@ -49,7 +52,7 @@ class SystemdNotifier:
         environment: The environment variables of this process.
 
     Attributes:
-        watchdog_s: The interval within which systemd expects WATCHDOG=1; None without a watchdog.
+        watchdog_s: The interval within which systemd expects WATCHDOG=1, or None without a watchdog.
     """
 
     def __init__(self, environment: Mapping[str, str]) -> None:
@@ -76,11 +79,11 @@ def _watchdog_s(environment: Mapping[str, str]) -> float | None:
 
 
 def access_rules(config: Config, metrics_token: str = "") -> AccessRules:
-    """Return the configured access rules. The address to listen on is always an allowed host name.
+    """Return the configured access rules. The listen address is always an allowed host name.
 
     Args:
         config: The gateway's configuration.
-        metrics_token: The fixed token for `/metrics`, from `read_metrics_token`; "" for none.
+        metrics_token: The fixed token for `/metrics`, from `read_metrics_token`, or "".
     """
     server = config.server
     return AccessRules(
@@ -101,11 +104,11 @@ class GatewayService:
     Args:
         gateway: A gateway that is not serving yet.
         config: The configuration with which the gateway was created.
-        read_config: Returns the current, checked configuration, or raises `ConfigError`.
-        certificates: Reloaded on SIGHUP and when their files change; None without TLS.
+        read_config: Returns the current, validated configuration, or raises `ConfigError`.
+        certificates: TLS certificates, or None without TLS. Reloaded on SIGHUP and when their files change.
         notifier: Reports the state to systemd.
         on_reload: Called after each reload, even if the reload has failed.
-        tasks: Run while the gateway serves. If a task ends, the service stops.
+        tasks: Background tasks to run while serving. If any task ends, the service stops.
     """
 
     def __init__(
@@ -184,7 +187,7 @@ class GatewayService:
         if self._certificates is None or not config.tls.certificate:
             not_reloaded += [path for path in changed if path[0] == "tls"]
         else:
-            # First, because no later step can fail.
+            # Reload before applying anything else, because this is the last step that can fail.
             self._certificates.reload(Path(config.tls.certificate), Path(config.tls.key))
 
         had_readonly_watchers = self._config.access.readonly_may_watch
@@ -255,7 +258,7 @@ class GatewayService:
 
 
 def check_files(loaded: LoadedConfig) -> Config:
-    """Check the configuration and the files that it names, and return it.
+    """Validate the configuration and the files it references, and return the `Config`.
 
     Raises `ConfigError`, `CertificateError`, `MetricsTokenError` or `AccountFileError`.
     """
@@ -278,7 +281,7 @@ def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[st
         config: The configuration, checked by `check_files`.
         read_config: Reads and checks the configuration again on SIGHUP.
         secrets: The environment variables with passwords and tokens, by name.
-        access: The options for the connection to each real cluster.
+        access: Connection options applied to every real cluster.
 
     Returns:
         True after SIGINT or SIGTERM; False if the gateway has failed.
@@ -361,7 +364,7 @@ def _options(config: Config, accounts: DemoOrStoredAccounts, certificates: Certi
 
 
 def _public_url(port: Port, server: ServerSettings) -> str:
-    """Return the address for users, who cannot open 0.0.0.0."""
+    """Return a URL that users can open, replacing a wildcard address with the first allowed host."""
     if server.host in ANY_ADDRESS and server.allowed_hosts:
         return f"{port.url.partition('://')[0]}://{server.allowed_hosts[0]}:{port.number}"
     return port.url
@@ -377,7 +380,7 @@ def _certificates(config: Config) -> Certificates | None:
 
 
 def _loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
-    """Return the faster event loop, if it is installed. It does not support Windows."""
+    """Return uvloop's loop factory, or None if uvloop is not installed (it does not support Windows)."""
     try:
         import uvloop  # noqa: PLC0415 - optional
     except ModuleNotFoundError:

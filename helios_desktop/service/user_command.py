@@ -1,4 +1,4 @@
-"""`helios-gateway user`, which manages the accounts. A running gateway applies changes within a second."""
+"""`helios-gateway user`: manage accounts. A running gateway picks up changes within a second."""
 
 import getpass
 import ipaddress
@@ -34,7 +34,7 @@ _FILE: Final = click.Path(readable=False, path_type=Path)
 
 
 class _Command(Command):
-    """Does not repeat unexpected arguments in its errors, because one of them may be a password."""
+    """Click command that omits unexpected arguments from its errors, since they may include a password."""
 
     allow_extra_args = True
 
@@ -189,7 +189,7 @@ def _new_hash(name: str, password_file: Path | None) -> str:
 
 
 def _enter_password(name: str) -> str:
-    """Ask for a password without echoing it, and again if it is valid."""
+    """Prompt for a password without echo, and ask for confirmation if it is valid."""
     if not sys.stdin.isatty():
         raise click.ClickException("cannot ask for the password without a terminal: use --password-file FILE")
     try:
@@ -202,7 +202,7 @@ def _enter_password(name: str) -> str:
 
 
 def _read_password(path: Path) -> str:
-    """Return the password in a file, without the end of the line."""
+    """Read a password from a file, stripping the trailing newline."""
     try:
         with path.open("rb") as file:
             raw = file.read(MAX_PASSWORD_BYTES + _LINE_END_BYTES + 1)

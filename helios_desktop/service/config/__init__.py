@@ -1,1 +1,1 @@
-"""The configuration file: its schema, and how it is read and checked."""
+"""Schema, loading and validation of the `helios-gateway` configuration."""

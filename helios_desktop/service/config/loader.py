@@ -1,6 +1,6 @@
-"""Reads the configuration: the command line overrides environment variables, which override the file.
+"""Load the gateway configuration. Command-line options override environment variables, which override the file.
 
-Every error is one message that names the line, the variable or the option.
+Error messages identify the offending line, variable or option.
 """
 
 import re
@@ -20,16 +20,16 @@ from helios_desktop.service.config.schema import Config, KeyPath
 
 PREFIX: Final = "HELIOS_GATEWAY_"
 _KUBERNETES_VARIABLE: Final = re.compile(r"(PORT(_\d.*)?|SERVICE_.*)\Z")
-"""Kubernetes sets these variables in each container if there is a service called "helios-gateway"."""
+"""Variables to ignore, because Kubernetes injects them into containers if a Service is named "helios-gateway"."""
 
 
 class ConfigError(Exception):
-    """The configuration is invalid. The text is a message for the user."""
+    """Raised for an invalid configuration. The message is user-facing."""
 
 
 @dataclass(frozen=True, slots=True)
 class ConfigArgument:
-    """A value from the command line or the environment that overrides a key of the configuration.
+    """A configuration override from the command line or the environment.
 
     Attributes:
         name: The option or variable, for error messages, such as "--port" or "HELIOS_GATEWAY_SERVER_PORT".
@@ -46,8 +46,8 @@ class LoadedConfig:
 
     Attributes:
         config: The values, with all overrides applied.
-        file: The configuration file; None if there is none.
-        text: The content of `file`; "" without a file.
+        file: The configuration file, or None if there is none.
+        text: The content of `file`, or "" without a file.
         overrides: The name of the option or environment variable that set a key, by `(section, key)`.
     """
 
@@ -70,11 +70,11 @@ class LoadedConfig:
         return f"[{path[0]}] {path[1]}"
 
     def error(self, path: KeyPath, message: str) -> ConfigError:
-        """Return an error about a key, for the caller to raise.
+        """Build a `ConfigError` for a key, without raising it.
 
         Args:
             path: The section and the key.
-            message: The text for the user. File and line are put before it, unless there is no file or the key is
+            message: User-facing message. Prefixed with the file and line, unless there is no file or the key is
                 overridden.
         """
         if self.file is None or path in self.overrides:
@@ -85,10 +85,10 @@ class LoadedConfig:
 def read_config(
     file: Path | None, environment: Mapping[str, str], arguments: Mapping[KeyPath, ConfigArgument]
 ) -> LoadedConfig:
-    """Read the configuration. Use `check_config` to check whether the values fit together.
+    """Load the configuration and apply overrides. Use `check_config` for cross-field validation.
 
     Args:
-        file: The TOML file; None for the defaults. Relative paths in the file start at its folder.
+        file: The TOML file, or None for the defaults. Relative paths in the file are resolved against its directory.
         environment: The environment variables. `HELIOS_GATEWAY_SECTION_KEY` overrides the file.
         arguments: The values from the command line, by `(section, key)`. They override file and environment.
 
@@ -143,7 +143,7 @@ def variable_name(path: KeyPath) -> str:
 
 
 def with_value(config: Config, path: KeyPath, value: Any) -> Config:
-    """Return a copy of `config` in which `path`, a `(section, key)`, has `value`. The value is not checked."""
+    """Return a copy of `config` with the `(section, key)` in `path` set to `value`, without validation."""
     section, name = path
     return replace(config, **{section: replace(getattr(config, section), **{name: value})})
 
@@ -154,7 +154,7 @@ def changed_keys(before: Config, after: Config) -> list[KeyPath]:
 
 
 def example_config() -> str:
-    """Return a configuration file that explains all keys."""
+    """Return an example configuration file that documents every key."""
     return example_text(
         Config,
         f"Configuration of helios-gateway. Environment variables such as {variable_name(('server', 'host'))} override "

@@ -1,4 +1,4 @@
-"""The keys of the configuration, and their defaults. Those of [limits] and [tokens] are declared where they apply."""
+"""Gateway configuration schema and defaults. The [limits] and [tokens] sections are defined where they are used."""
 
 from typing import Annotated, Literal
 
@@ -14,11 +14,11 @@ from helios_system.setting_info import setting_info
 LogLevel = Literal["debug", "info", "warning", "error"]
 LogFormat = Literal["text", "json"]
 KeyPath = tuple[str, ...]
-"""The section and the key of a setting."""
+"""A setting's `(section, key)` path."""
 
 
 class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [server]."""
+    """The [server] section."""
 
     host: Annotated[
         str, setting_info("Address to listen on", "Any address other than loopback requires accounts and TLS.")
@@ -54,7 +54,7 @@ class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [cluster]."""
+    """The [cluster] section."""
 
     sources: Annotated[
         tuple[str, ...],
@@ -88,7 +88,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
 
 class AccountSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [accounts]."""
+    """The [accounts] section."""
 
     file: Annotated[
         str,
@@ -99,7 +99,7 @@ class AccountSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
 
 class AccessSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [access]."""
+    """The [access] section."""
 
     readonly_may_watch: Annotated[
         bool, setting_info("The roles user and readonly can open the WebSocket and read /admin", is_reloadable=True)
@@ -116,7 +116,7 @@ class AccessSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class TlsSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [tls]."""
+    """The [tls] section."""
 
     certificate: Annotated[
         str, setting_info("PEM file with the certificate and its intermediates", is_path=True, is_reloadable=True)
@@ -130,7 +130,7 @@ class TlsSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
 
 
 class LogSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [log]."""
+    """The [log] section."""
 
     level: Annotated[LogLevel, setting_info("Level", "“info” has one line per request.", is_reloadable=True)] = (
         "warning"
@@ -139,13 +139,13 @@ class LogSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
 
 
 class WebSocketSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [websocket]."""
+    """The [websocket] section."""
 
     deflate: Annotated[bool, setting_info("Has no effect any more: messages are not compressed")] = False
 
 
 class Config(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The whole configuration. By default, it serves the demo on loopback."""
+    """The complete gateway configuration. The defaults serve the demo on loopback."""
 
     server: Annotated[ServerSettings, setting_info("Server", "Address, port, and who can connect.")] = ServerSettings()
     cluster: Annotated[ClusterSettings, setting_info("Cluster", "Real clusters, or a simulated one.")] = (

@@ -1,4 +1,4 @@
-"""Checks whether the values of a configuration fit together, and whether it is safe to serve with them."""
+"""Cross-field and security validation of the gateway configuration."""
 
 import ipaddress
 from collections.abc import Callable, Iterator
@@ -16,7 +16,7 @@ _Problem = tuple[KeyPath, str]
 
 
 def check_config(loaded: LoadedConfig) -> None:
-    """Raise `ConfigError` for the first value that does not fit the others."""
+    """Validate the configuration, raising `ConfigError` for the first invalid or inconsistent value."""
     for path, message in _problems(loaded):
         raise loaded.error(path, message)
 
@@ -102,7 +102,7 @@ def _server_problems(loaded: LoadedConfig) -> Iterator[_Problem]:
 def _site_problems(
     name: str, entries: tuple[str, ...], normalize: Callable[[str], str], noun: str, loaded: LoadedConfig
 ) -> Iterator[_Problem]:
-    """Yield entries that would never match a request, because browsers and clients write them differently."""
+    """Yield a problem for each host or origin that is not in canonical form, since it would never match a request."""
     key = "server", name
     for entry in entries:
         try:
@@ -124,7 +124,7 @@ def _as_host(text: str) -> str:
 
 
 def _as_origin(text: str) -> str:
-    """Return the origin as browsers write it: scheme, host, and the port unless it is the default (RFC 6454 §6.2)."""
+    """Normalize an origin as browsers do: scheme, host and any non-default port (RFC 6454 §6.2)."""
     url = urlsplit(text if "//" in text else f"https://{text}")
     default_port = {"http": ":80", "https": ":443"}.get(url.scheme, "")
     return "null" if text == "null" else url.netloc and f"{url.scheme}://{url.netloc.removesuffix(default_port)}"

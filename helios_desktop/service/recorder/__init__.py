@@ -1,1 +1,1 @@
-"""Watches and records real clusters, and passes their observations on to clients."""
+"""Headless recorder that monitors real clusters, stores their history and relays observations to clients."""

@@ -1,4 +1,4 @@
-"""Turns the configuration into a recorder: real clusters for the gateway, and what watches over them."""
+"""Build the recorder from the gateway configuration: monitored clusters, health checks and heartbeat."""
 
 import asyncio
 import dataclasses
@@ -23,12 +23,12 @@ from helios_gateway.gateway import SourceError, Workload
 
 
 async def open_recorder(config: Config, environment: Mapping[str, str], access: SourceOptions) -> Workload | None:
-    """Return the recorder for a configuration with sources, otherwise None.
+    """Create the recorder workload, or return None if no cluster sources are configured.
 
     Args:
         config: The gateway's configuration.
         environment: The environment variables with passwords and tokens.
-        access: The options for the connection to each cluster.
+        access: Connection options applied to every cluster.
 
     Raises:
         SourceError: `open_clusters` cannot use a source or NATS.
@@ -43,15 +43,15 @@ async def open_recorder(config: Config, environment: Mapping[str, str], access: 
 
 
 def workload_of(clusters: Mapping[str, ObservedCluster], overload: Overload) -> Workload:
-    """Return the `Workload` of a recorder: its clusters, health checks, heartbeat and reload of alert settings.
+    """Assemble a recorder's `Workload`: clusters, health checks, heartbeat and alert settings reload.
 
     Args:
-        clusters: At least one cluster, by name. The alert settings of the first have the heartbeat URL.
-        overload: Adjusts the throttle of these clusters. Its `run` becomes a task of the workload.
+        clusters: At least one cluster, by name. The heartbeat URL comes from the first cluster's alert settings.
+        overload: Controller for the clusters' throttle. Runs as a workload task.
     """
     health = RecorderHealth(clusters, overload)
     first = next(iter(clusters.values()))
-    # From the settings in use: a webhook that is only in the file yet must not keep the dead man's switch quiet.
+    # Use the active settings: a webhook that has not been loaded yet must not satisfy the dead man's switch.
     heartbeats = partial(send_heartbeats, lambda: first.alert_settings.heartbeat, health.is_ready)
     return Workload(
         clusters, health, (heartbeats, overload.run), lambda: reload_alert_settings(clusters.values(), SettingsFile())
@@ -66,20 +66,20 @@ async def open_clusters(
     address: str = "",
     throttle: Throttle | None = None,
 ) -> Mapping[str, ObservedCluster]:
-    """Return the configured real clusters by name. They are not watched until their `run` is called.
+    """Create the configured clusters, keyed by name.
 
-    They are then recorded, and alerts are sent, according to the settings of this user.
+    Monitoring starts when a cluster's `run` is called. Recording and alerting follow the current user's settings.
 
     Args:
-        settings: The section [cluster], with the sources and the address of NATS.
-        environment: The environment variables with passwords and tokens.
-        access: The options for the connection to each cluster. A file that cannot be used yet is not an error.
-        address: The `HOST:PORT` on which this recorder listens. With NATS, it is a part of the recorder's identity.
-        throttle: Slows down polling during overload; None for no throttling.
+        settings: The [cluster] section, with the sources and the NATS address.
+        environment: Environment variables containing passwords and tokens.
+        access: Connection options applied to every cluster. Files that are not usable yet are tolerated.
+        address: This recorder's listening `HOST:PORT`, which forms part of its identity in NATS.
+        throttle: Throttle that slows polling under overload, or None to disable throttling.
 
     Raises:
-        SourceError: A source or the address of NATS is invalid, a login is incomplete, two clusters have the same name,
-            or nats-py is missing.
+        SourceError: A source or NATS address is invalid, credentials are incomplete, two clusters share a name, or
+            nats-py is not installed.
     """
     saved_clusters = SavedClusters()
     secrets = Secrets()
@@ -107,7 +107,7 @@ async def open_clusters(
         configs[config.name] = dataclasses.replace(config, slowdown=settings.status_period_s or 1, throttle=throttle)
     if nats is None:
         return {name: ObservedCluster(config, SettingsFile()) for name, config in configs.items()}
-    from helios_desktop.service.recorder.nats.coordinator import Coordinator  # noqa: PLC0415 - needs an extra
+    from helios_desktop.service.recorder.nats.coordinator import Coordinator  # noqa: PLC0415 - optional dependency
 
     coordinator = Coordinator(nats, list(configs.values()), SettingsFile(), address)
     return dict(zip(configs, coordinator.clusters.values(), strict=True))

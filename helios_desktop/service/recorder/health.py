@@ -1,4 +1,4 @@
-"""The health of a recorder, for `/readyz`, `/metrics`, systemd and the heartbeat."""
+"""Recorder health reporting for `/readyz`, `/metrics`, systemd and the heartbeat."""
 
 from collections.abc import Container, Iterable, Mapping
 from functools import partial
@@ -15,12 +15,12 @@ if TYPE_CHECKING:
 
 
 class RecorderHealth(GatewayHealth):
-    """Decides whether a recorder is ready: it observes, records and delivers alerts for every cluster.
+    """Recorder health check. Ready means that monitoring, recording and alert delivery work for every cluster.
 
     The recorder can be ready even if all nodes of a cluster are down.
 
     Args:
-        clusters: The served clusters by name. The constructor starts to listen to their notices.
+        clusters: The served clusters by name. The constructor subscribes to their notices.
         overload: Reports whether the recorder is overloaded.
     """
 
@@ -36,10 +36,10 @@ class RecorderHealth(GatewayHealth):
 
         Args:
             excluded: The values of `Check` to ignore.
-            has_details: False leaves out names and reasons, which can contain addresses.
+            has_details: Whether to include cluster names and reasons, which may contain addresses.
         """
         if self._overload.problem == OVERLOADED and Check.OBSERVING not in excluded:
-            return False, [OVERLOADED]  # it explains the other problems
+            return False, [OVERLOADED]  # overload is the root cause of any other problems
         if reason := self._why_not_serving():
             return False, [reason]
         watched = ((name, self._clusters[name].readiness()) for name in self._watched)
@@ -54,13 +54,13 @@ class RecorderHealth(GatewayHealth):
         return is_ready, [*lines, SLOWED] if self._overload.problem == SLOWED else lines
 
     def metrics(self) -> Iterable["Metric"]:
-        """Return the Prometheus gauges about each cluster's health and checks; see `verdict_metrics`."""
+        """Return the Prometheus gauges for each cluster's health and checks; see `verdict_metrics`."""
         from helios_desktop.service.recorder.health_metrics import verdict_metrics  # noqa: PLC0415 - slow, and rarely needed
 
         return verdict_metrics({name: cluster.readiness() for name, cluster in self._clusters.items()})
 
     def _on_notice(self, name: str, notice: Notice) -> None:
-        # The checks of each second leave out the clusters of other recorders, of which there can be thousands.
+        # Exclude other recorders' clusters from the per-second checks, since there may be thousands.
         match notice:
             case Watching(is_watched=True):
                 self._watched[name] = self._clusters[name]

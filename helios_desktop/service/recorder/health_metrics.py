@@ -1,4 +1,4 @@
-"""The verdicts about real clusters as metrics. What is unknown has no series: neither 0 nor its last value."""
+"""Prometheus metrics for cluster and recorder health. Unknown values are omitted, not reported as 0 or left stale."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -34,7 +34,7 @@ DESCRIPTIONS: Final = {
 
 
 class _Sample(NamedTuple):
-    """A value of a gauge, with its labels besides `cluster`. The value is None if it is unknown."""
+    """A gauge sample with its labels, excluding `cluster`. `value` is None if unknown."""
 
     name: str
     labels: dict[str, str]
@@ -42,12 +42,12 @@ class _Sample(NamedTuple):
 
 
 def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
-    """Yield the Prometheus gauges of `DESCRIPTIONS`: the recorder's checks, and the health of each cluster.
+    """Yield the recorder and cluster health gauges listed in `DESCRIPTIONS`.
 
-    Unknown values, and families without a sample, are left out.
+    Unknown values and empty metric families are omitted.
 
     Args:
-        clusters: The readiness of each cluster by its name, which becomes the label `cluster`.
+        clusters: Readiness by cluster name. The name becomes the `cluster` label.
     """
     families = {name: GaugeMetricFamily(name, description) for name, description in DESCRIPTIONS.items()}
     for cluster, readiness in clusters.items():
@@ -85,11 +85,14 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
 
 
 def _lasting_causes(incident: Incident) -> dict[str, Severity]:
-    """Leave out what is over, or the calm time would turn each hiccup into an alert. Brief slowness is a notice."""
+    """Map the cause of each ongoing fault to its severity. Brief slowness is capped at NOTICE.
+
+    Ended faults are excluded. Incidents stay open until the cluster is stable, so every blip would otherwise alert.
+    """
     urgency = find_urgency(incident, incident.active_ns).severity
     slow_causes = {name for name, rule in RULES.items() if rule.is_slowness}
     open_faults = [fault for fault in incident.faults if fault.until_ns is None]
-    # The most severe fault of a cause comes last, and replaces the others.
+    # Sort so that the most severe fault for each cause wins.
     return {
         fault.cause: min(fault.severity, urgency) if fault.cause in slow_causes else fault.severity
         for fault in sorted(open_faults, key=lambda fault: fault.severity)
@@ -97,7 +100,7 @@ def _lasting_causes(incident: Incident) -> dict[str, Severity]:
 
 
 def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:
-    """Yield one series per state, with 1 for the current one; none if that is unknown."""
+    """Yield one sample per state: 1 for the current state, 0 for the rest. Yield nothing if the state is unknown."""
     for state in type(present):
         if "unknown" not in (state, present):
             yield _Sample(name, {**labels, "state": state.value}, state is present)

@@ -1,4 +1,4 @@
-"""The heartbeat for a dead man's switch: a service that raises an alarm if the requests stop."""
+"""Send heartbeats to a dead man's switch, an external service that alerts when they stop."""
 
 import asyncio
 import logging
@@ -16,14 +16,14 @@ _log = logging.getLogger(__name__)
 async def send_heartbeats(
     url: Callable[[], str], is_ready: Callable[[], bool], sleep: Callable[[float], Awaitable[object]] = asyncio.sleep
 ) -> None:
-    """Send a heartbeat after each whole period in which the gateway was ready and had a URL. Runs until cancelled.
+    """Send a heartbeat after each full period in which the gateway was ready and a URL was set. Runs until cancelled.
 
-    There is none at the start, or a gateway in a crash loop would seem alive.
+    No heartbeat is sent at startup, since that would make a crash-looping gateway appear healthy.
 
     Args:
-        url: Returns the current heartbeat URL; "" if none is set.
+        url: Returns the current heartbeat URL, or "" if none is set.
         is_ready: Returns whether the gateway is ready. It is checked once per second.
-        sleep: Waits for a number of seconds. Tests replace it.
+        sleep: Async sleep function, replaceable in tests.
     """
     wait_s = PERIOD_S
     failure = ""

@@ -1,4 +1,4 @@
-"""Keeps a blocking call for one cluster from delaying the other clusters and the alerts."""
+"""Prevent one cluster's blocking calls from delaying other clusters or alerts."""
 
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
@@ -7,13 +7,13 @@ from typing import Final
 from helios_desktop.core.system.dns import isolate_lookups
 
 MAX_THREADS: Final = 64
-"""These threads work on files. A few long requests for history would occupy asyncio's default, 6 on two cores."""
+"""Thread pool size for file I/O. A few long history requests would exhaust asyncio's default (6 on two cores)."""
 
 
 def isolate_blocking_calls(loop: asyncio.AbstractEventLoop) -> None:
-    """Keep a hanging call or DNS lookup from delaying the others. Call this once, when the loop starts.
+    """Configure the loop so that a hung call or DNS lookup cannot delay others. Call once at startup.
 
-    The loop gets a new default executor of up to `MAX_THREADS` threads, and looks up each host name independently.
+    Installs a default executor with up to `MAX_THREADS` threads, and resolves each hostname independently.
     """
     loop.set_default_executor(ThreadPoolExecutor(MAX_THREADS))
     isolate_lookups(loop)

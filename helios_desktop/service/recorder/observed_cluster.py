@@ -1,4 +1,4 @@
-"""Watches and records real clusters for `helios-gateway`, which serves them to any number of clients."""
+"""Gateway backend that monitors and records a real cluster and serves it to any number of clients."""
 
 import asyncio
 import dataclasses
@@ -87,7 +87,7 @@ def read_alert_settings(file: SettingsFile) -> tuple[AlertSettings, Sequence[Con
 
 
 def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsFile) -> None:
-    """Give the clusters the alert settings that the file has now, unless it has a problem."""
+    """Reload the alert settings for all clusters. If the file is invalid, keep the previous settings."""
     settings, problems = file.read()
     if problems:
         problem = problems[0]
@@ -101,14 +101,14 @@ def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsF
 class Watching(Interruption):
     """A notice that this recorder starts (`is_watched`) or stops monitoring a cluster that it shares over NATS.
 
-    Until the first such notice, listeners should assume that the cluster is watched.
+    Until the first such notice, listeners should assume that the cluster is monitored.
     """
 
     is_watched: bool
 
 
 class _ObservationStream(Stream):
-    """The observations, for clients that compute the state themselves. They read what they missed in the history."""
+    """Raw observation stream for clients that run the reducer themselves. Clients backfill gaps from the history."""
 
     can_resume = False
 
@@ -125,22 +125,22 @@ class _ObservationStream(Stream):
         return StreamMessage(self, "checkpoint", self._checkpoint())
 
     def needed_update(self, protocol: str, /) -> str:
-        """Return this version if the client could not read its observations; otherwise ""."""
+        """Return the app version to upgrade to if the client is too old for this stream, otherwise ""."""
         return f"Helios Desktop {program_version()}" if fold_version_of(protocol) < fold_version_of(PROTOCOL) else ""
 
 
 class ObservedCluster:
-    """Implements `ClusterBackend` for a real cluster, which is watched and recorded while `run` runs.
+    """`ClusterBackend` for a real cluster. Call `run` to start monitoring and recording.
 
-    Clients of the documented API get the status of each node as it reports it itself, and the events that the monitor
-    received or inferred. Those of `MAIN_NODE` get the data of the main node, and the changes of the leader.
+    Helios protocol clients receive each node's self-reported status, and the events that the monitor received or
+    inferred. Clients subscribed to `MAIN_NODE` receive the main node's data and leader changes.
 
     Args:
-        config: The cluster's name, addresses and login.
+        config: The cluster's name, addresses and credentials.
         settings: The file with the alert settings and the retention limits.
 
     Attributes:
-        last_tick_s: The time of the monitor's last tick, by the clock of the event loop; infinity before the first.
+        last_tick_s: Event loop time of the monitor's last tick, or infinity before the first.
     """
 
     is_simulated = False
@@ -158,7 +158,7 @@ class ObservedCluster:
 
         self._settings = settings
         self.alert_settings = AlertSettings()
-        """The settings are read from the file when `run` begins."""
+        """The active alert settings, loaded from the file when `run` starts."""
 
         self._monitor: Monitor | None = None
         self._listeners: list[Callable[[Notice], None]] = []
@@ -166,7 +166,7 @@ class ObservedCluster:
         self._members: tuple[str, ...] = ()
         self._running: frozenset[str] = frozenset()
         self._state = ClusterState()
-        """The state from which `_members` and `_running` follow."""
+        """The state from which `_members` and `_running` were derived."""
 
         self.last_tick_s = math.inf
         self._has_failed = False
@@ -174,10 +174,10 @@ class ObservedCluster:
         self._config_problems: Sequence[ConfigProblem] = ()
         self._alerting: ClusterAlerting | None = None
 
-    # Watching
+    # Monitoring
 
     async def run(self) -> None:
-        """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
+        """Monitor and record the cluster until cancelled, restarting after errors without affecting other clusters."""
         self.use_alert_settings(*read_alert_settings(self._settings))
         async with self._notifying():
             await self._watch()
@@ -208,7 +208,7 @@ class ObservedCluster:
             self._follow(monitor)
 
         def on_failure(error: Exception, pause_s: float) -> None:
-            """Show the error instead of the last state. The idle monitor ticks, so that there is an alert."""
+            """Swap in an idle monitor that reports the error. It keeps ticking so that an alert fires."""
             nonlocal idle_task
             idle = Monitor(self._config, now_ns=time.time_ns)
             idle.cut_off(self._config.name, internal_error(error, idle.now_ns(), pause_s))
@@ -239,7 +239,7 @@ class ObservedCluster:
             await self._overview.close()
 
     def use_alert_settings(self, settings: AlertSettings, problems: Sequence[ConfigProblem] = ()) -> None:
-        """Send alerts according to these settings from now on.
+        """Apply new alert settings.
 
         Args:
             settings: The new alert settings.
@@ -248,21 +248,21 @@ class ObservedCluster:
         self.alert_settings = settings
         self._config_problems = problems
 
-    # What the gateway serves
+    # Backend interface
 
     def members(self) -> tuple[str, ...]:
-        """Return the names of all members that are known."""
+        """Return the names of all known members."""
         return self._members
 
     def main_node(self) -> str:
-        """Return the leader if it reports a status, else a node that does, else any member; "" without members."""
+        """Return the default node: the leader if reporting, else any reporting node, else any member, else ""."""
         leader = self._state.health.leader
         if leader is not None and leader in self._running:
             return leader
         return min(self._running or self._members, default="")
 
     def is_running(self, node: str) -> bool:
-        """Return whether the node reports a status at present."""
+        """Return whether the node is currently reporting its status."""
         monitor = self._monitor
         is_stuck = monitor is not None and is_state_old(monitor.state, monitor.now_ns())
         return node in self._running and not is_stuck
@@ -272,7 +272,7 @@ class ObservedCluster:
         self._listeners.append(listener)
 
     def status(self, node: str) -> Status | ServerError:
-        """Return the last status of the node, or an error that says why there is none."""
+        """Return the node's latest status, or an error explaining why it is unavailable."""
         if not node:
             return ServerError("no member has reported a status yet")
         observer = self._observer(node)
@@ -283,7 +283,7 @@ class ObservedCluster:
             return ServerError(f"no status from {node} since {format_timestamp(report.status.at_ns)}")
 
         status = report.status.value
-        # A change that the node has pushed is newer than its status, and must not be taken back.
+        # A pushed role change is newer than the last status, so it takes precedence.
         role = status.role if report.role is None else report.role.value
         if role is status.role:
             leader = status.leader
@@ -304,7 +304,7 @@ class ObservedCluster:
         )
 
     def latency(self, node: str) -> Latency | None:
-        """Return the RPC latency that the named node reported last; None if there are no current samples.
+        """Return the node's last reported RPC latency, or None if there are no current samples.
 
         For a node that cannot report RPC latency, return the result of `measured_latency`.
         """
@@ -327,7 +327,7 @@ class ObservedCluster:
         return latency if has_samples else None
 
     def uptime(self, node: str) -> Uptime | None:
-        """Return the uptime that the named node reported last, plus the time since then; None if it is unknown."""
+        """Return the node's last reported uptime plus the time elapsed since, or None if unknown."""
         observer = self._observer(node)
         uptime = None if observer is None else observer.report.uptime
         if uptime is None or uptime.value.current_ns is None or self._monitor is None:
@@ -362,7 +362,7 @@ class ObservedCluster:
         )
 
     def readiness(self) -> ClusterReadiness:
-        """Return whether the cluster is observed, recorded and alerted about, and what is known about it."""
+        """Return the cluster's health and the results of its monitoring, recording and alert delivery checks."""
         monitor = self._monitor
         if monitor is None or self._alerting is None:
             checks = {check: STARTING for check in Check if check.is_required}
@@ -390,12 +390,12 @@ class ObservedCluster:
         )
 
     def overview(self) -> dict[str, Any] | None:
-        """Return the result of `Overview.describe` with the recorder's `problems`; None until there is a monitor."""
+        """Return the result of `Overview.describe` with the recorder's `problems`, or None without a monitor."""
         if self._monitor is None:
             return None
 
         overview = self._overview.describe(self._monitor.state, self._monitor.now_ns())
-        # Why the cluster is not observed is usually in `detail` already.
+        # Avoid repeating `detail`, which usually explains a monitoring failure already.
         readiness = self.readiness()
         lines = [line for check, line in readiness.problems.items() if readiness.checks[check] != overview["detail"]]
         if slowdown_of(self._monitor.state) > self._config.slowdown:
@@ -440,7 +440,7 @@ class ObservedCluster:
         settings, problems = self._settings.read()
         return retention_limits(settings.recording, is_valid=not problems)
 
-    # Following the monitor, and notifying the listeners
+    # Monitor callbacks and listener notification
 
     def _follow(self, monitor: Monitor) -> None:
         self._monitor = monitor
@@ -521,18 +521,18 @@ class ObservedCluster:
                 self._notify(NodeEvent(event.node, event.body))
             case Snapshot():
                 self._notify_node(NodeEvent(event.node, event.body))
-            case ServerError(lost=None) as error:  # with `lost`, it is about the recorder's own connection
+            case ServerError(lost=None) as error:  # errors with `lost` concern the recorder's own connection
                 self._notify_node(NodeEvent(event.node, ServerError(message_summary(error))))
             case CustomMetrics(metrics):
                 self._notify_node(NodeEvent(event.node, dict(metrics)))
-            case PeerChange() as change if change.event_type != "promoted":  # the protocol has no message for that
+            case PeerChange() as change if change.event_type != "promoted":  # no protocol message for promotions
                 # Each node reports it to its own clients.
                 nodes: list[str | MainNode] = [*sorted(self._running - {change.peer_id}), MAIN_NODE]
                 for node in nodes:
                     self._notify(NodeEvent(node, replace(change, peer_address=change.peer_address or "")))
 
     def _notify_node(self, event: NodeEvent) -> None:
-        """Send an event to the clients of its node, and to those of `MAIN_NODE` if it is the main node."""
+        """Send an event to its node's clients, and also to `MAIN_NODE` clients if it comes from the main node."""
         self._notify(event)
         if event.node == self.main_node():
             self._notify(NodeEvent(MAIN_NODE, event.body))

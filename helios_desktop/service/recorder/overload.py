@@ -1,4 +1,4 @@
-"""Throttles the monitors while the gateway's one event loop is late, and releases them when it has room."""
+"""Overload control: throttle polling while the event loop lags, and restore it when the load drops."""
 
 import asyncio
 import logging
@@ -11,21 +11,24 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_desktop.core.sources.poll_rate import MAX_LEVEL, STABLE_LEVELS, Throttle
 
 _PERIOD_S: Final = 0.13
-"""The period is no divisor of a second, so that the samples do not always meet the same polls."""
+"""Sampling interval. Deliberately not a divisor of 1 s, to avoid aliasing with the poll schedule."""
 _SAMPLES: Final = 20
-"""This is the number of samples per decision. Most of them must be late, so a single pause does not count."""
+"""Number of samples per decision. A majority must be late, so a single pause is ignored."""
 _LATE_S: Final = 0.05
-"""A response waits for the loop several times, so it is then late enough for its member to seem slow."""
+"""Event loop lag that counts as overload. Each response incurs it several times, making members appear slow."""
 _VERY_LATE_S: Final = 0.5
 _STEP: Final = 0.25
-"""One step changes the number of polls by about a sixth."""
+"""Throttle level increment. One step changes the poll rate by about a sixth."""
 _ROOM: Final = 0.7
-"""Below this share of a core, two more steps fit. That many are taken before the first has its effect."""
+"""CPU usage, as a fraction of one core, below which there is headroom to lower the throttle by two steps.
+
+Two steps are taken before the first has any effect.
+"""
 _STEP_DOWN_S: Final = 5.0
 _FIRST_HOLD_S: Final = 10.0
 _MAX_HOLD_S: Final = 640.0
 _RELAPSE_S: Final = 60.0
-"""If the loop is late this soon after a step down, the next attempt waits four times as long."""
+"""Time after lowering the throttle during which renewed lag quadruples the backoff before the next attempt."""
 _ADVICE: Final = "Give it a core of its own, or divide the clusters among more recorders."
 SLOWED: Final = (
     f"The recorder is overloaded, so it polls calm etcd clusters less often, down to every {MAX_SLOWDOWN} s, "
@@ -38,7 +41,7 @@ _log = logging.getLogger(__name__)
 
 
 class Overload:
-    """Sets the level of `throttle` by how late the event loop is, while `run` runs.
+    """Controller that adjusts the polling throttle based on event loop lag. Start it with `run`.
 
     Attributes:
         throttle: The throttle to pass to the monitors.
@@ -69,12 +72,12 @@ class Overload:
         """Add a sample, and adjust the throttle once there are enough samples. A change of `problem` is logged.
 
         Args:
-            delay_s: How late the sampling timer was.
+            delay_s: Lag of the sampling timer.
             cpu_s: The CPU time that the process has used since the previous sample.
         """
         self._cpu_s += cpu_s
         self._now_s += _PERIOD_S + delay_s
-        # A loop that is very late takes few samples, so each counts for the periods that it has missed.
+        # A heavily lagging loop yields few samples, so weight each by the number of missed periods.
         self._delays_s += [delay_s] * min(1 + int(delay_s / _PERIOD_S), _SAMPLES // 4)
         if len(self._delays_s) < _SAMPLES:
             return
@@ -105,13 +108,13 @@ class Overload:
 
     def _lower_level(self, *, has_room: bool) -> None:
         level = self.throttle.level
-        # A burst, such as the handshakes at the start, raises the level far beyond what is needed afterwards. But
-        # after a failed attempt, free CPU time proves nothing: other programs may be what limits this one.
+        # Recover quickly from bursts, such as startup handshakes, which raise the level far more than needed. After a
+        # failed attempt, however, low CPU usage is inconclusive: other processes may be the bottleneck.
         is_quick = has_room and self._hold_s == _FIRST_HOLD_S
         if level and (is_quick or self._now_s >= self._held_until_s):
             self.throttle.level -= 2 * _STEP if is_quick and level > STABLE_LEVELS else _STEP
             self._lowered_s = self._now_s
-            # Clusters in trouble are usually few, and get their pace back quickly.
+            # Unhealthy clusters are usually few, so restore their poll rate without delay.
             self._held_until_s = self._now_s + (0 if level > STABLE_LEVELS else _STEP_DOWN_S)
-        # The last step is an attempt, too. So the problem ends only when that has worked.
+        # The final step may also fail, so report the problem until that step has held.
         self.problem = SLOWED if level or self._now_s - self._lowered_s < _FIRST_HOLD_S else ""

@@ -1,4 +1,4 @@
-"""Whether the gateway does its job for a cluster. `/readyz`, heartbeat, metrics, web page and systemd report this."""
+"""Per-cluster readiness types, reported through `/readyz`, the heartbeat, metrics, the web page and systemd."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -9,7 +9,7 @@ from helios_desktop.core.model.incident import Incident
 
 
 class Check(StrEnum):
-    """A readiness check for a real cluster. The values are used in `/readyz?exclude=` and in names of metrics.
+    """A readiness check for a real cluster. The values are used in `/readyz?exclude=` and in metric names.
 
     Attributes:
         OBSERVING: The gateway knows the cluster's current state.
@@ -31,16 +31,16 @@ class Check(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ClusterReadiness:
-    """What the gateway does for one real cluster at present, and what it knows.
+    """A snapshot of the recorder's readiness checks and health data for one cluster.
 
     Attributes:
-        checks: Why each check fails, as sentences without secrets; "" if it passes. Checks that do not apply are left
-            out, so a cluster that other recorders are responsible for has none.
-        due: Per configured channel, how many notifications the channel has not accepted yet.
-        slowdown: The members are polled this many times less often than usual.
-        health: The cluster's health, which can be stale while the cluster is not observed.
-        incidents: The open incidents, which can be stale too.
-        is_watched: Whether the cluster's monitor runs in this recorder.
+        checks: Failure message (free of secrets) for each check, or "" if it passes. Inapplicable checks are omitted,
+            so this is empty for clusters assigned to other recorders.
+        due: Number of pending notifications per configured channel.
+        slowdown: Multiplier applied to the normal polling interval.
+        health: The cluster's health. May be stale while the cluster is not being observed.
+        incidents: The open incidents, which may also be stale.
+        is_watched: Whether this recorder is monitoring the cluster.
         is_alerting: Whether this recorder sends the cluster's alerts.
     """
 
@@ -54,5 +54,5 @@ class ClusterReadiness:
 
     @property
     def problems(self) -> dict[Check, str]:
-        """One line for each check that fails."""
+        """A one-line message for each failing check."""
         return {check: " ".join(f"Not {check}: {why}".split()) for check, why in self.checks.items() if why}

@@ -1,4 +1,4 @@
-"""Finds out why a real cluster is not observed, recorded or alerted about. A reason is "" if all is well."""
+"""Readiness checks for monitoring, recording and alert delivery. Each returns a failure reason, or "" if it passes."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -14,19 +14,19 @@ from helios_protocol.timestamps import NS, EpochNs
 
 STARTING: Final = "The recorder is starting."
 MAX_UNWRITTEN_NS: Final = 60 * NS
-"""A disk that hangs reports no error, so only the age of the last write shows it."""
+"""Maximum age of the last journal write. Detects a hung disk, which reports no error."""
 
 
 def slowdown_of(state: ClusterState) -> int:
-    """Return the largest factor on the usual polling period among the connected observers; 1 for the usual pace."""
+    """Return the highest polling interval multiplier among the connected observers (1 is the normal rate)."""
     polling = (observer for observer in state.active_observers if observer.connection.phase not in NOT_CONNECTED)
     return max((observer.capabilities.slowdown for observer in polling), default=1)
 
 
 def why_not_observing(state: ClusterState, now_ns: EpochNs) -> str:
-    """Return why the cluster's state is unknown; "" if the cluster is observed.
+    """Return the reason the cluster's state is unknown, or "" if it is known.
 
-    A cluster is observed while a member reports, and also while its members are proved to be down.
+    The state is known while any member is reporting, or while the members are confirmed to be down.
 
     Args:
         state: The monitor's current state.
@@ -36,13 +36,13 @@ def why_not_observing(state: ClusterState, now_ns: EpochNs) -> str:
     is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.active_observers))
     if state.members and is_known and not is_state_old(state, now_ns):
         return ""
-    if health.level is Health.DEGRADED:  # headline and detail are about an open incident, so neither gives the reason
+    if health.level is Health.DEGRADED:  # the headline and detail describe an open incident instead
         return "No member is reporting."
     return health.detail or health.headline
 
 
 def why_not_recording(status: RecordingStatus | None, now_ns: EpochNs) -> str:
-    """Return why the cluster is not being recorded; "" if it is.
+    """Return the reason the cluster is not being recorded, or "" if recording works.
 
     Args:
         status: The recording status of a running monitor. None means that another process is recording.
@@ -59,10 +59,10 @@ def why_not_recording(status: RecordingStatus | None, now_ns: EpochNs) -> str:
 
 
 def why_not_delivering(failures: Sequence[str], problems: Sequence[ConfigProblem]) -> str:
-    """Return why alerts may not be delivered; "" if there is no problem.
+    """Return the reason alerts may not be delivered, or "" if there is no problem.
 
     Args:
-        failures: The notifier's current problems, as sentences.
+        failures: The notifier's current error messages.
         problems: The errors in the settings file. Every error counts, because a misspelled key or section may have been
             meant as the webhook.
     """

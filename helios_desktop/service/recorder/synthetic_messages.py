@@ -1,4 +1,4 @@
-"""The messages of the documented API that no member sends itself, but that follow from the state. Pure."""
+"""Derive Helios protocol messages from the cluster state when members do not send them. Performs no I/O."""
 
 from collections.abc import Collection, Sequence
 from statistics import fmean
@@ -11,11 +11,11 @@ from helios_protocol.messages import Latency, Snapshot, StateChange, Stats
 from helios_protocol.timestamps import NS, EpochNs
 
 _RECENT_NS: Final = 30 * NS
-"""An older measurement is not sent any more."""
+"""Maximum age of the measurements included in a `latency` message."""
 
 
 class LeaderStateChange(StateChange, frozen=True, gc=False):
-    """A `state_change` for clients that follow the leader: `node_id` has become the leader, or no longer is."""
+    """A `state_change` telling clients that follow the leader that `node_id` has gained or lost leadership."""
 
     node_id: str
 
@@ -23,7 +23,7 @@ class LeaderStateChange(StateChange, frozen=True, gc=False):
 def leader_change(
     before: ClusterState, was_running: Collection[str], after: ClusterState, running: Collection[str]
 ) -> LeaderStateChange | None:
-    """Return the `state_change` for an elected leader, or else for a lost leader; None if neither happened.
+    """Return a `state_change` for a newly elected leader, else for a lost leader, or None if neither applies.
 
     Args:
         before: The previous state.
@@ -31,7 +31,7 @@ def leader_change(
         after: The current state.
         running: The members that report a status in `after`.
     """
-    # Followers name a dead leader until their election timeout, so it must report itself.
+    # Followers keep naming a dead leader until their election timeout, so require the leader itself to be reporting.
     old = before.health.leader if before.health.leader in was_running else None
     new = after.health.leader if after.health.leader in running else None
     node = new or old
@@ -54,7 +54,7 @@ def _role(state: ClusterState, running: Collection[str], node: str) -> str:
     if node == state.health.leader and node in running:
         role = Role.LEADER
     elif member is None or node not in running or member.role is Role.LEADER:
-        role = Role.UNKNOWN  # a leader that was cut off does not know that it was deposed
+        role = Role.UNKNOWN  # a partitioned leader does not know that it was deposed
     else:
         role = member.role
     return role.value.capitalize()
@@ -64,11 +64,11 @@ def measured_latency(report: MemberReport, now_ns: EpochNs) -> Latency | None:
     """Build the body of a `latency` message for a member that reports no RPC latency itself.
 
     Args:
-        report: What the monitor knows about the member.
-        now_ns: The current time, to leave out old entries of `report.measurements`.
+        report: The member's latest report.
+        now_ns: The current time, used to exclude stale entries of `report.measurements`.
 
     Returns:
-        Statistics for status requests, peer round trips and each kind of write; None if there are no samples.
+        Statistics for status requests, peer round trips and each kind of write, or None if there are no samples.
     """
     recent = [measurement for measurement in report.measurements if now_ns - measurement.at_ns <= _RECENT_NS]
     requests_ms = [
@@ -99,7 +99,7 @@ def measured_snapshot(state: ClusterState, observation: Observation) -> tuple[st
         observation: The observation that was just received, of any kind.
 
     Returns:
-        The member's id and the body; None without a new snapshot. Only the duration is measured for the snapshot
+        The member's ID and the body, or None without a new snapshot. Only the duration is measured for the snapshot
         itself. Index, term and size are the member's values at the time of the observation.
     """
     observer = state.observers.get(observation.observer)
@@ -108,7 +108,7 @@ def measured_snapshot(state: ClusterState, observation: Observation) -> tuple[st
     report = observer.report
     if report.status is None or report.measured is None or report.measured.source != observation.source:
         return None
-    # The state can be that after later observations of the same batch.
+    # The state may already include later observations from the same batch.
     measurement = next(
         (measurement for measurement in report.measurements if measurement.at_ns == observation.received_ns), None
     )

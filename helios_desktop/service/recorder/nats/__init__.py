@@ -1,1 +1,1 @@
-"""Lets several recorders work together through NATS JetStream."""
+"""Coordination of multiple recorders through NATS JetStream."""

@@ -1,4 +1,7 @@
-"""Decides which recorders watch a cluster, and which of them sends its alerts. Pure: each computes it for itself."""
+"""Assign clusters and alert leases to recorders by rendezvous hashing.
+
+Performs no I/O. Each recorder computes the assignment independently.
+"""
 
 from collections.abc import Mapping
 from hashlib import blake2b
@@ -11,11 +14,11 @@ WATCHERS: Final = 2
 
 
 class WatchQuality(NamedTuple):
-    """How well a recorder knows a cluster that it watches. Greater is better.
+    """Quality of a recorder's view of a cluster. Better views compare greater.
 
     Attributes:
         has_data: Whether the recorder knows the cluster's current state.
-        is_warm: Whether the recorder has watched for long enough to have found the faults that began before.
+        is_warm: Whether the recorder has been monitoring long enough to detect pre-existing faults.
     """
 
     has_data: bool = False
@@ -23,11 +26,11 @@ class WatchQuality(NamedTuple):
 
 
 class Presence(Struct, frozen=True):
-    """What a live recorder publishes.
+    """The liveness record that each recorder publishes to NATS.
 
     Attributes:
-        configuration: A digest of the names of all clusters that the recorder can watch.
-        watched: How well the recorder knows each cluster that it is responsible for, by the cluster's name in NATS.
+        configuration: Digest of the recorder's configured cluster names.
+        watched: Monitoring quality for each assigned cluster, keyed by the cluster's name in NATS.
     """
 
     configuration: str
@@ -35,10 +38,10 @@ class Presence(Struct, frozen=True):
 
 
 def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> bool:
-    """Return whether a recorder must watch a cluster.
+    """Return whether a recorder should monitor a cluster.
 
-    A recorder starts if it is among the first two by rendezvous hashing, of the recorders that are known to have the
-    cluster. It stops only when two higher-ranked recorders know the cluster at least as well.
+    A recorder starts if it ranks in the top two, by rendezvous hashing, among those configured for the cluster. It
+    stops only when two higher-ranked recorders have an equal or better `WatchQuality`.
 
     Args:
         recorder: The name of a recorder that has the cluster in its configuration.
@@ -58,13 +61,13 @@ def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> b
 
 
 def watchers(cluster: str, live: Mapping[str, Presence]) -> list[str]:
-    """Return the names of the recorders that watch a cluster. The first holds the lease for the cluster's alerts.
+    """Return the names of the recorders monitoring a cluster. The first holds the cluster's alert lease.
 
     The highest `WatchQuality` comes first, and rendezvous hashing breaks ties.
 
     Args:
         cluster: The cluster's name in NATS, from `shared_name`.
-        live: What each live recorder has published, by the recorder's name.
+        live: The presence of each live recorder, by name.
     """
     names = (name for name, presence in live.items() if cluster in presence.watched)
     return sorted(names, key=lambda name: (live[name].watched[cluster], _rank(name, cluster)), reverse=True)

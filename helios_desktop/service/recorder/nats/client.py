@@ -1,4 +1,4 @@
-"""The client of nats-py, with fixes. This uses private names, so its version has an upper bound."""
+"""NATS connection with workarounds for nats-py bugs. Relies on private APIs, so the nats-py version is capped."""
 
 import asyncio
 import contextlib
@@ -23,17 +23,17 @@ if TYPE_CHECKING:
 REQUEST_S: Final = 2.0
 RETRY_S: Final = 0.2
 MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError)
-"""Malformed data can cause these errors, because nats-py does not check what it receives."""
+"""Exceptions that malformed data can trigger, since nats-py does not validate its input."""
 
 
 class PlainTextError(NatsError):
-    """The NATS password or token was not sent, because the connection to another machine has no TLS."""
+    """Raised instead of sending a NATS password or token to a remote host without TLS."""
 
 
 class NatsClient(Client):
-    """A client whose requests can be cancelled, and that reconnects after any error.
+    """NATS client that supports reliable cancellation and reconnects after any error.
 
-    It sends a password or token only over TLS or to this machine, unless `allows_plain_text`.
+    Credentials are sent only over TLS or loopback, unless `allows_plain_text` is set.
     """
 
     def __init__(self, *, allows_plain_text: bool) -> None:
@@ -42,12 +42,15 @@ class NatsClient(Client):
 
     @property
     def ssl_context(self) -> ssl.SSLContext:
-        """The context for a server that uses TLS."""
+        """The SSL context for TLS connections."""
         return system_context()
 
     def _connect_command(self) -> bytes:
-        """Return the login for the present connection, which can be to a server that another one has announced."""
-        # WORKAROUND(nats-py 2.17): only private names allow a check of the connection before the login is sent.
+        """Build the CONNECT command, refusing to send credentials unencrypted.
+
+        The check applies to the actual peer, which may be a discovered server rather than a configured one.
+        """
+        # WORKAROUND(nats-py 2.17): checking the connection before credentials are sent requires private APIs.
         # Remove this override when there is a public hook.
         has_secret = self.options["password"] or self.options["token"]
         if has_secret and not (self._transport_encrypted or self._allows_plain_text):
@@ -59,7 +62,7 @@ class NatsClient(Client):
         return super()._connect_command()
 
     async def _process_err(self, err_msg: str) -> None:
-        # WORKAROUND(nats-py 2.17): after most errors that the server reports, it stays disconnected for good.
+        # WORKAROUND(nats-py 2.17): the client disconnects permanently after most server errors.
         # Remove this override when it reconnects.
         if "permissions violation" in err_msg:  # the connection stays open
             await super()._process_err(err_msg)
@@ -69,23 +72,23 @@ class NatsClient(Client):
             await self._process_op_err(error)
 
     async def _attempt_reconnect(self) -> None:
-        # WORKAROUND(nats-py 2.17): it waits until the failed server has read all data, and has ended TLS.
+        # WORKAROUND(nats-py 2.17): the client waits for the failed server to read all data and shut down TLS.
         # Remove this override when it aborts the connection itself.
         self.abort()
         await super()._attempt_reconnect()
 
     async def _process_connect_init(self) -> None:
-        # WORKAROUND(nats-py 2.17): it stops reconnecting after a malformed greeting.
-        # Remove this override when it continues.
+        # WORKAROUND(nats-py 2.17): the client stops reconnecting after a malformed greeting.
+        # Remove this override when it keeps retrying.
         try:
             await super()._process_connect_init()
-        except OSError:  # a refused certificate is also a ValueError
+        except OSError:  # certificate errors are also ValueErrors
             raise
         except MALFORMED:
             raise NatsError("nats: invalid greeting") from None
 
     def abort(self) -> None:
-        """Close the socket at once."""
+        """Close the socket immediately."""
         # WORKAROUND(nats-py 2.17): `close` leaves the socket open if the server does not read.
         # Remove this method when `close` no longer depends on the server.
         if self._transport is not None and (writer := cast("TcpTransport", self._transport)._io_writer):
@@ -110,7 +113,7 @@ class NatsClient(Client):
 @contextlib.contextmanager
 def cancellable() -> Iterator[None]:
     """Raise `CancelledError` at the end of the block if this task was cancelled within it."""
-    # WORKAROUND(Python 3.11): `asyncio.wait_for`, which nats-py uses, forgets a cancellation if the result arrives
+    # WORKAROUND(Python 3.11): `asyncio.wait_for`, which nats-py uses, swallows a cancellation if the result arrives
     # at the same time. Remove this function when Python 3.12 is required.
     task = asyncio.current_task()
     before = 0 if task is None else task.cancelling()
@@ -122,14 +125,14 @@ def cancellable() -> Iterator[None]:
 
 
 class NatsConnection:
-    """A connection to NATS that reconnects by itself, and knows why it fails.
+    """A NATS connection that reconnects automatically and tracks the last error.
 
     Args:
-        access: The servers and the login.
-        allows_plain_text: Whether a password or token can be sent to another machine without TLS.
+        access: Server addresses and credentials.
+        allows_plain_text: Whether credentials may be sent to a remote host without TLS.
 
     Attributes:
-        client: The current client, which `open` can replace.
+        client: The current client, which `open` may replace.
         error: The last failure, or None. The caller resets it after a success.
     """
 
@@ -169,7 +172,7 @@ class NatsConnection:
                 error_cb=self.on_error,
                 max_reconnect_attempts=-1,
                 reconnect_time_wait=RETRY_S,  # type: ignore[arg-type]  # nats-py also accepts a float
-                # A server that hangs is left for another one before the other recorders miss this one.
+                # Fail over from a hung server before the other recorders consider this one dead.
                 ping_interval=0.6,  # type: ignore[arg-type]  # nats-py also accepts a float
                 connect_timeout=1,
                 user=self.access.user or None,
@@ -188,20 +191,20 @@ class NatsConnection:
             self.client.abort()
 
     async def on_error(self, error: Exception) -> None:
-        """Store a failure in `error`. A timeout or a reset does not replace an earlier failure, which says more."""
+        """Store a failure in `error`. Timeouts and resets do not overwrite an earlier, more informative error."""
         task = asyncio.current_task()
         if task is not None and task.cancelling():
-            raise asyncio.CancelledError  # `connect` can forget that (see `cancellable`), and would try again forever
+            raise asyncio.CancelledError  # `connect` may swallow it (see `cancellable`) and retry forever
         if self.error is None or not isinstance(error, ConnectionResetError | TimeoutError):
             self.error = error
 
     def explain(self, error: Exception, *, is_alone: bool = True) -> str:
-        """Return sentences for the user with the state, the cause and the next step, without password or token.
+        """Format a NATS failure for the user, with its impact, cause and suggested fix. Secrets are redacted.
 
         Args:
-            error: Why NATS cannot be used.
-            is_alone: True says that the recorder runs standalone. False says only that it cannot store alerts and
-                recordings, for a failure of JetStream alone.
+            error: The failure to describe.
+            is_alone: True if the recorder is running standalone. False if only JetStream has failed, so that alerts and
+                recordings cannot be stored.
         """
         reason = Redactor(self.access.password, self.access.token).detail(error_text(error))
         if isinstance(error, PlainTextError):
@@ -216,7 +219,7 @@ class NatsConnection:
 
 
 def error_text(error: Exception) -> str:
-    """Return the text of an error, or its name if it has none, such as a timeout."""
+    """Return an exception's message, or its type name if the message is empty, as for timeouts."""
     if isinstance(error, APIError):
         return error.description or "JetStream does not respond"
     return str(error) or type(error).__name__

@@ -1,4 +1,4 @@
-"""The addresses of NATS, and the login there."""
+"""Parse NATS server addresses and look up their credentials."""
 
 from dataclasses import dataclass, field
 from urllib.parse import urlsplit
@@ -8,13 +8,13 @@ from helios_desktop.core.config.secrets import Secrets
 
 @dataclass(frozen=True)
 class NatsConfig:
-    """The addresses and the login of NATS, from `find_access`.
+    """NATS server addresses and credentials, as returned by `find_access`.
 
     Attributes:
         servers: URLs without a user, such as `nats://10.0.0.1:4222`.
-        user: The login name; "" for none.
-        password: The password of `user`; "" for none.
-        token: The token for a login without a user; "" for none.
+        user: The username, or "".
+        password: The password for `user`, or "".
+        token: The token used if there is no username, or "".
     """
 
     servers: tuple[str, ...]
@@ -32,20 +32,20 @@ class NatsConfig:
 
 
 async def find_access(servers: str, secrets: Secrets) -> NatsConfig:
-    """Parse the addresses of NATS, and look up the login.
+    """Parse NATS server addresses and look up their credentials.
 
     Args:
-        servers: Addresses separated by commas, such as `nats://user@10.0.0.1:4222` or `tls://host`.
-        secrets: The keyring or the credentials of the service. The password of `nats` is used if an address names a
-            user, otherwise the token of `nats`.
+        servers: Comma-separated addresses, such as `nats://user@10.0.0.1:4222` or `tls://host`.
+        secrets: The keyring or service credentials. Supplies `nats.password` if an address includes a username,
+            otherwise `nats.token`.
 
     Raises:
-        ValueError: An address is invalid or contains a password. The text is a message for the user.
+        ValueError: An address is invalid or contains a password. The message is user-facing.
     """
     urls = []
     user = ""
     for text in servers.split(","):
-        # Not by `urlsplit`, which takes a password with a slash for a port and a path.
+        # Avoid `urlsplit`, which misparses a password containing a slash as a port and path.
         if ":" in text.split("://", 1)[-1].rpartition("@")[0]:
             raise ValueError("the address of NATS contains a password: store it as the credential nats.password")
         try:

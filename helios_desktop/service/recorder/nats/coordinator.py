@@ -1,10 +1,10 @@
-"""Divides the clusters among the recorders that are alive, over one connection to NATS.
+"""Distribute clusters among live recorders, using a single NATS connection.
 
-Each recorder renews its key once per second, and forgets a recorder whose key it has not seen for `EXPIRY_S`. So the
-loss of NATS needs no handling: all others expire, and this recorder watches everything.
+Each recorder renews its presence key every second, and expires peers that it has not seen for `EXPIRY_S`. A NATS outage
+therefore needs no special handling: all peers expire, and this recorder monitors every cluster.
 
-Keys are followed by subscribing to their subjects, not with a JetStream consumer. A subscription continues while the
-servers of NATS elect a leader, which takes longer than a cluster can stay unwatched.
+Key updates arrive through plain subscriptions rather than a JetStream consumer. Subscriptions keep working during a
+NATS leader election, which takes longer than a cluster may go unmonitored.
 """
 
 import asyncio
@@ -35,9 +35,9 @@ from helios_system.tasks import Tasks, keep_running, run_until_first_end
 RENEWAL_S: Final = 1.0
 EXPIRY_S: Final = 5.0
 _ELECTION_S: Final = 15.0
-"""If JetStream stores nothing for longer, the cause is not a change of its leader."""
+"""Grace period for a JetStream leader election. Longer write failures are reported as a problem."""
 _LISTENING_STEPS: Final = 25
-"""At the start, a recorder waits this many steps for the others. Unlike a time, a busy start cannot use them up."""
+"""Number of sleeps spent discovering peers at startup. Unlike a deadline, a count cannot run out on a busy loop."""
 _KEY_TTL_S: Final = 60.0
 _STOP_S: Final = 3.0
 _MAX_RECORDERS: Final = 2_000
@@ -52,8 +52,8 @@ class Peers:
     Pass each presence from NATS to `renew`, and call `expire` every `RENEWAL_S`.
 
     Attributes:
-        live: What each recorder has published, by the recorder's name.
-        changed: The clusters whose watchers have changed. The caller clears the set.
+        live: The latest presence of each live recorder, by name.
+        changed: The clusters whose recorders or monitoring quality have changed. The caller clears the set.
     """
 
     def __init__(self) -> None:
@@ -68,8 +68,8 @@ class Peers:
 
         Args:
             name: The recorder's name.
-            data: Its packed `Presence`. An empty or damaged value removes the recorder from `live`.
-            now_s: When the value was received, by the monotonic clock of this process.
+            data: Its packed `Presence`. An empty or corrupt value removes the recorder from `live`.
+            now_s: Receive time on the local monotonic clock.
         """
         if name not in self._seen or self._seen[name][0] != data:
             old_watched = {}
@@ -86,10 +86,10 @@ class Peers:
             self._seen[name] = data, now_s
 
     def expire(self, now_s: float) -> None:
-        """Remove from `live` the recorders that have not renewed their key for `EXPIRY_S`, and update `changed`.
+        """Remove recorders that have not renewed their key within `EXPIRY_S`, and update `changed`.
 
-        Call this every `RENEWAL_S`. Time beyond two such periods between calls is a stall of this process, and does not
-        count against the other recorders. `now_s` is the current monotonic time, as in `renew`.
+        Call this every `RENEWAL_S`. Any delay beyond two such periods is treated as a local stall and does not count
+        towards expiry. `now_s` is the current monotonic time, as in `renew`.
         """
         stalled_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S)
         self._checked_s = now_s
@@ -99,23 +99,23 @@ class Peers:
 
 
 class Coordinator:
-    """Agrees with other recorder processes, through NATS, on which recorder monitors which clusters.
+    """Coordinates cluster assignment with other recorder processes through NATS.
 
     Create one coordinator per process, and serve its `clusters`. Running any of these clusters starts `run`,
     which connects to NATS and monitors the clusters assigned to this recorder. If NATS is unavailable, this
     recorder monitors all clusters.
 
     Args:
-        access: The servers of NATS and the login.
-        configs: All clusters that this recorder can watch.
+        access: NATS server addresses and credentials.
+        configs: All clusters that this recorder can monitor.
         settings: The file with the alert settings and the retention limits.
         address: The `HOST:PORT` on which this recorder listens. It is only used to make `name` unique.
 
     Attributes:
         name: This recorder's name in NATS.
         clusters: A `SharedCluster` per configuration, keyed by `shared_name(config.name)`, in the order of `configs`.
-        problem: Why NATS cannot be used, and what to do; "" if it can be used. The text contains addresses.
-        is_starting: Whether the other recorders are still unknown.
+        problem: Error message with advice while NATS is unavailable, or "". Contains server addresses.
+        is_starting: Whether initial peer discovery is still in progress.
     """
 
     def __init__(self, access: NatsConfig, configs: list[ClusterConfig], settings: SettingsFile, address: str) -> None:
@@ -131,7 +131,7 @@ class Coordinator:
 
         self.clusters = {shared_name(config.name): SharedCluster(config, settings, self) for config in configs}
         self.active: set[SharedCluster] = set()
-        """The clusters that are watched here, also those that only clients need."""
+        """Clusters monitored by this recorder, whether assigned or only requested by clients."""
         self.tasks = Tasks()
 
         self._settings = settings
@@ -140,12 +140,12 @@ class Coordinator:
         self._configurations: dict[str, str] = {}
         self._is_running = False
         self._echo_s = math.inf
-        """When this recorder's own presence last came back from NATS."""
+        """Monotonic time at which NATS last echoed this recorder's presence."""
         self._stored_s = math.inf
-        """When JetStream last stored that presence."""
+        """Monotonic time at which JetStream last stored this recorder's presence."""
 
     async def run(self) -> None:
-        """Watch the clusters that are assigned to this recorder, until cancelled. Further calls return at once."""
+        """Monitor the assigned clusters until cancelled. Subsequent calls return immediately."""
         if self._is_running:
             return
         self._is_running = True
@@ -167,7 +167,7 @@ class Coordinator:
             await self._leave()
 
     def other_watchers(self, cluster: str) -> list[str]:
-        """Return the names of the other recorders that watch `cluster` (a `shared_name`), ordered like `watchers`."""
+        """Return the names of the other recorders monitoring `cluster` (a `shared_name`), in `watchers` order."""
         return watchers(cluster, self._peers.live)
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
@@ -183,7 +183,7 @@ class Coordinator:
         response = await self._nats.connected().request(f"helios.{recorder}.{subject}.{cluster}", b"", timeout_s)
         return response.data
 
-    # Dividing the clusters
+    # Cluster assignment
 
     async def _keep_divided(self) -> None:
         for _step in range(_LISTENING_STEPS):
@@ -198,7 +198,7 @@ class Coordinator:
             await asyncio.sleep(RENEWAL_S / 2)
 
     def _divide(self) -> None:
-        """Decide again about the clusters for which something has changed."""
+        """Recompute the assignment and lease of each cluster affected by a change."""
         watched = {cluster.key: cluster.watch_quality() for cluster in self.active if cluster.is_mine}
         changed_keys = self._peers.changed
         self._peers.changed = set()
@@ -220,7 +220,7 @@ class Coordinator:
                 self.active.add(cluster)
         self.active = {cluster for cluster in self.active if cluster.reconcile()}
 
-    # The connection to NATS
+    # NATS connection
 
     def _check_nats(self, now_s: float) -> None:
         is_alone = now_s - self._echo_s > EXPIRY_S and not self._peers.live
@@ -250,7 +250,7 @@ class Coordinator:
             try:
                 old_revision = revision
                 revision = await self._recorders.put(self.name, pack(self._own), RENEWAL_S)
-                if not 0 < old_revision < revision:  # the first time, or NATS has lost its data
+                if not 0 < old_revision < revision:  # first renewal, or NATS has lost its data
                     for cluster in self.clusters.values():
                         self.recordings.add_last_day(cluster.key, cluster.journal)
             except FAILURES as error:
@@ -267,7 +267,7 @@ class Coordinator:
             await asyncio.sleep(began_s + RENEWAL_S - time.monotonic())
 
     async def _keep_buckets(self) -> None:
-        """Create what is missing. That can take seconds, so it must not delay a renewal."""
+        """Recreate missing buckets until cancelled. Runs separately from renewals because it can take seconds."""
         while True:
             try:
                 for bucket in (self.alerts, self._recorders):
@@ -291,7 +291,7 @@ class Coordinator:
     async def _send_overview(self, message: Msg) -> None:
         cluster = self._requested_cluster(message)
         if cluster is not None and cluster.is_mine:
-            with suppress(*FAILURES):  # if it is too large for NATS, the other recorder watches the cluster itself
+            with suppress(*FAILURES):  # if this exceeds the NATS size limit, the requester monitors the cluster itself
                 await self._nats.client.publish(message.reply, cluster.shared_overview())
 
     async def _store_recording(self, message: Msg) -> None:
@@ -300,13 +300,13 @@ class Coordinator:
             await self._nats.client.publish(message.reply)
 
     def _requested_cluster(self, message: Msg) -> SharedCluster | None:
-        # Another reply subject would make this recorder write to a key, or to the API of JetStream.
+        # Reply only to inboxes. Other subjects could trick this recorder into writing to a key or the JetStream API.
         return self.clusters.get(_key_of(message)) if message.reply.startswith("_INBOX.") else None
 
-    # Stopping
+    # Shutdown
 
     async def _leave(self) -> None:
-        """Let the others take over at once, and give them what only this recorder has."""
+        """Deregister so that peers take over immediately, upload the latest recordings, and disconnect."""
         own_clusters = [cluster for cluster in self.active if cluster.is_mine]
         try:
             await self.tasks.close()

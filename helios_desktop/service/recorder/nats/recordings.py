@@ -1,4 +1,4 @@
-"""Keeps recordings in the object store of NATS: one per cluster and hour, to which each watcher adds its part."""
+"""Store recordings in the NATS object store, with one object per cluster and hour merged from all recorders."""
 
 import asyncio
 import hashlib
@@ -32,20 +32,20 @@ HOUR_NS: Final = 3600 * NS
 KEPT_S: Final = 90 * 86_400.0
 _TRANSFER_S: Final = 60.0
 _HOURS: Final = 24
-"""A gateway uploads this many past hours if they are missing."""
+"""Number of past hours to backfill if they are missing from NATS."""
 _MAX_BYTES: Final = 256 * 1024 * 1024
 _PERIOD_S: Final = 20.0
 _SLACK_NS: Final = 3 * NS
-"""A monitor records a tick per second, so a longer pause is a gap."""
+"""Longest pause that does not count as a gap. Monitors record a tick every second."""
 _SLOT_NS: Final = 10 * NS
-"""A cluster that can be reached sends something in each period of this length."""
+"""Length of a time slot. A reachable cluster sends data at least once per slot."""
 _DAMAGE: Final = (BadObjectMetaError, *MALFORMED)
 
 _log = logging.getLogger(__name__)
 
 
 class _RecordedSpan(NamedTuple):
-    """A file has recorded [since_ns, until_ns) without a gap. In `data_slots`, the cluster sent data."""
+    """A gapless range [since_ns, until_ns) in a recording. `data_slots` holds the slots with data from the cluster."""
 
     path: Path
     since_ns: int
@@ -54,7 +54,7 @@ class _RecordedSpan(NamedTuple):
 
 
 class SharedRecordings:
-    """Stores the recordings of all clusters in NATS, as one object per cluster and hour. Keep `run` running.
+    """Stores recordings in NATS as one object per cluster and hour. Queued uploads require `run` as a background task.
 
     In all methods, `cluster` is a result of `shared_name`, and hours are counted from the epoch.
     """
@@ -63,11 +63,11 @@ class SharedRecordings:
         self._nats = connection
         self._watched: dict[str, Path] = {}
         self._pending: set[tuple[int, str, Path]] = set()
-        """An hour stays here until it was read back, because two recorders can write it at the same time."""
+        """Upload queue. An hour stays queued until it has been read back, since recorders may write concurrently."""
 
     @contextmanager
     def storing(self, cluster: str, journal: Path) -> Iterator[None]:
-        """Let `run` upload each hour of the journal that ends within the `with` block, and the last part afterwards.
+        """Queue each completed hour of the journal for upload while the context is active, and the rest on exit.
 
         Args:
             cluster: The cluster's name in NATS, from `shared_name`.
@@ -95,7 +95,7 @@ class SharedRecordings:
         self._pending.update((hour - back, cluster, journal) for back in range(past_hours + 1))
 
     async def run(self) -> None:
-        """Upload the hours that `storing` and `add_last_day` have queued, the latest first, until cancelled.
+        """Upload the hours that `storing` and `add_last_day` have queued, newest first, until cancelled.
 
         Failed uploads are logged and retried.
         """
@@ -108,14 +108,14 @@ class SharedRecordings:
                 self._pending.update((hour, *watched) for watched in self._watched.items())
 
             for hour, cluster, journal in sorted(self._pending, reverse=True):
-                # The backlog of a restart can take hours, and must not delay an hour that has just ended.
+                # The backlog after a restart can take hours to upload, and must not delay the hour that has just ended.
                 if self._nats.error is not None or time.time_ns() // HOUR_NS != current_hour:
                     break
                 began_s = time.monotonic()
                 is_due = hour >= current_hour - _HOURS and (hour < current_hour or cluster not in self._watched)
                 if not is_due or await self.store(cluster, journal, hour):
                     self._pending.discard((hour, cluster, journal))
-                await asyncio.sleep(4 * (time.monotonic() - began_s))  # leaves most of the core to the monitors
+                await asyncio.sleep(4 * (time.monotonic() - began_s))  # leave most of the CPU time for the monitors
 
     async def store(self, cluster: str, journal: Path, hour: int) -> bool:
         """Merge one hour of the journal into the recording in NATS. Failures are logged.
@@ -147,7 +147,7 @@ class SharedRecordings:
         return False
 
     async def find(self, cluster: str, journal: Path, since_ns: EpochNs, until_ns: EpochNs, target: Path) -> bool:
-        """Join a time range from the journal and from NATS into a new file. Without NATS, only the journal is used.
+        """Merge a time range from the journal and NATS into a new file. Uses only the journal if NATS is down.
 
         Args:
             cluster: The cluster's name in NATS, from `shared_name`.
@@ -185,7 +185,7 @@ class SharedRecordings:
         try:
             await bucket.put(name, data)
         except _DAMAGE:
-            # WORKAROUND(nats-py 2.17): `put` cannot replace an object whose description is damaged.
+            # WORKAROUND(nats-py 2.17): `put` cannot replace an object with corrupt metadata.
             # Remove this when it can.
             subject = f"$O.{BUCKET}.M.{urlsafe_b64encode(name.encode()).decode()}"
             await jetstream.purge_stream(f"OBJ_{BUCKET}", subject=subject)
@@ -194,7 +194,7 @@ class SharedRecordings:
     async def _download(
         self, cluster: str, hour: int, folder: Path, since_ns: int, until_ns: int
     ) -> list[_RecordedSpan]:
-        """Write a stored hour to the folder, and return its spans; none if it is missing or damaged."""
+        """Download one hour to `folder` and return its spans, or an empty list if it is missing or corrupt."""
         name = _name_of(hour)
         # Version 0.2.0 had a bucket per cluster.
         for bucket, key in ((BUCKET, f"{cluster}/{name}"), (cluster, name)):
@@ -204,7 +204,7 @@ class SharedRecordings:
                     async with asyncio.timeout(_TRANSFER_S):
                         info = await store.get_info(key)
                         while (data := await self._read_chunks(bucket, info)) is None:
-                            # The other watcher may just have replaced the object, which deletes the old chunks.
+                            # Another recorder may just have replaced the object, which deletes the old chunks.
                             if info == (info := await store.get_info(key)):
                                 raise BadObjectMetaError
                     await in_thread(partial((folder / name).write_bytes, data))
@@ -214,9 +214,9 @@ class SharedRecordings:
         return []
 
     async def _read_chunks(self, bucket: str, info: ObjectInfo) -> bytearray | None:
-        """Return the content of an object; None if it is incomplete or too large.
+        """Read an object's content. Return None if it is incomplete or too large.
 
-        `ObjectStore.get` waits forever for missing chunks, and follows links without a limit on the size.
+        Avoids `ObjectStore.get`, which waits forever for missing chunks and follows links with no size limit.
         """
         data = bytearray()
         seq = 0
@@ -244,14 +244,14 @@ def _covers(spans: Sequence[_RecordedSpan], since_ns: int, until_ns: int) -> boo
 
 
 def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
-    """Return what a file has of that time, in order. Raises `RecordingError`."""
+    """Return a file's gapless spans within the time range, in order. Raises `RecordingError`."""
     if not path.exists():
         return []
     bounds = list[list[int]]()
     slots = set[int]()
     with opened(path) as reader, reading(path), reader.snapshot():
         chunks = sorted(reader.chunks_during(since_ns, until_ns), key=lambda chunk: chunk.first_ns)
-        # Not only the headers: a recorder that was frozen has a gap within a chunk.
+        # Scan every line, not just the chunk headers: a suspended recorder leaves a gap inside a chunk.
         for line in (line for chunk in chunks for line in reader.lines(chunk)):
             if not since_ns <= (at_ns := line.received_ns) < until_ns:
                 continue
@@ -264,14 +264,17 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
 
 
 def _unless_missed(spans: Sequence[_RecordedSpan], others: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
-    """Return the spans without the slots in which only `others` got data: a watcher that is cut off still records."""
+    """Return `spans` minus the slots in which only `others` received data.
+
+    A recorder that is partitioned from the cluster keeps recording, so a span may contain no cluster data.
+    """
     slots_with_data = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
     parts = []
     for span in spans:
         missed_slots = slots_with_data - span.data_slots
         since_ns = span.since_ns
         for slot in _whole_slots(span):
-            # A single slot differs by chance if the cluster itself fails or returns.
+            # Ignore isolated slots, which can differ by chance when the cluster itself fails or recovers.
             if slot in missed_slots and (slot - 1 in missed_slots or slot + 1 in missed_slots):
                 parts.append(span._replace(since_ns=since_ns, until_ns=slot * _SLOT_NS))
                 since_ns = (slot + 1) * _SLOT_NS
@@ -284,7 +287,7 @@ def _whole_slots(span: _RecordedSpan) -> range:
 
 
 def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
-    """Return parts that cover the spans without overlap. They are few, because each change of file begins a run."""
+    """Select non-overlapping parts that cover the spans. Minimize file switches, since each starts a new run."""
     parts: list[_RecordedSpan] = []
     while spans:
         since_ns = min(span.since_ns for span in spans)
@@ -297,7 +300,7 @@ def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
 
 
 def _join(own: Sequence[_RecordedSpan], stored: Sequence[_RecordedSpan], target: Path) -> bool:
-    """Write the spans to a new file; only `own` if the others are damaged. Return False if they are empty."""
+    """Merge the spans into a new file, using only `own` if `stored` is corrupt. Return False if there is no data."""
     created_ns = time.time_ns()
     paths = list[Path]()
     try:

@@ -1,4 +1,4 @@
-"""Shares which notifications were delivered, so that the gateway that takes over sends exactly what is missing."""
+"""Replicate the notification log through NATS, so that only undelivered notifications are sent after a failover."""
 
 import asyncio
 import logging
@@ -24,7 +24,7 @@ from helios_protocol.timestamps import NS
 from helios_system.tasks import error_name, in_background
 
 _MAX_AHEAD_NS: Final = 366 * 86_400 * NS
-"""The limit is generous, because the alerts of a gateway with a wrong clock must be resolved, too."""
+"""Maximum accepted future offset of a timestamp. Generous, so that alerts from a skewed clock still get resolved."""
 _WRITE_S: Final = 1.0
 _MAX_CHARACTERS: Final = 20_000
 _decoder: Final[msgspec.json.Decoder[NotificationLog]] = msgspec.json.Decoder(NotificationLog)
@@ -35,15 +35,15 @@ _log = logging.getLogger(__name__)
 class SharedAlerts:
     """Synchronises a `Notifier`'s log of sent alerts with other recorders, through one key in NATS.
 
-    Enter `sharing`, then call `check` regularly, and pass each new value of the key to `receive`. A write needs no
-    lock: each watcher merges every value, and writes again if the value lacks something.
+    Enter `sharing`, then call `check` regularly, and pass each new value of the key to `receive`. Writes need no lock:
+    each recorder merges every value it receives, and rewrites the key if anything is missing.
 
     Args:
-        bucket: The bucket of the notification logs.
+        bucket: The bucket that holds the notification logs.
         key: The cluster's name in NATS.
 
     Attributes:
-        is_loading: True until the first attempt to read the key is over. The notifier's log can be stale meanwhile.
+        is_loading: True until the first attempt to read the key finishes. Until then, the log may be stale.
     """
 
     def __init__(self, bucket: Bucket, key: str) -> None:
@@ -52,7 +52,7 @@ class SharedAlerts:
         self._key = key
         self._notifier: Notifier | None = None
         self._stored: NotificationLog | None = None
-        """The notifier's log when NATS last had all of it."""
+        """The last version of the notifier's log known to be fully stored in NATS."""
         self._must_read = True
         self._is_failing = False
         self._wake = asyncio.Event()
@@ -66,8 +66,8 @@ class SharedAlerts:
     async def sharing(self, notifier: Notifier) -> AsyncIterator[None]:
         """Synchronise the notifier's `shared_log` with the cluster's key in NATS, within the `async with` block.
 
-        The key is read at the start, in the background. Call `check` regularly to write changes, and pass each new
-        value of the key to `receive`. Failures of NATS are not raised.
+        The key is read in the background on entry. Call `check` regularly to write changes, and pass each new
+        value of the key to `receive`. NATS errors are suppressed.
         """
         self._notifier = notifier
         self.invalidate()
@@ -101,8 +101,8 @@ class SharedAlerts:
             data: The packed value of the cluster's key; empty if the key has no value.
 
         Returns:
-            True if `data` already has all that the notifier would write. False outside `sharing`, and for a damaged or
-            incomplete value, which the next `check` replaces.
+            True if `data` already contains everything the notifier would write. False outside `sharing`, and for a
+            corrupt or incomplete value, which the next `check` replaces.
         """
         if self._notifier is None:
             return False
@@ -112,7 +112,8 @@ class SharedAlerts:
             _log.error("NATS: %s, and is replaced", error)
         else:
             self._notifier.merge(other | outdated(self._notifier.shared_log, other) if self.is_loading else other)
-            # Not `==`: recorders with other settings forget other entries, and would write without end.
+            # Test for inclusion, not equality: recorders with different settings prune different entries, and would
+            # overwrite each other forever.
             if merged(other, _possible(self._notifier.shared_log)) == other:
                 return True
         self._stored = None
@@ -137,18 +138,18 @@ class SharedAlerts:
                 self._stored = log
             self._is_failing = False
         except FAILURES as error:
-            if not (self._is_failing or isinstance(error, OSError)):  # the fleet reports an outage, once for all
+            if not (self._is_failing or isinstance(error, OSError)):  # the coordinator reports outages, once
                 _log.warning("NATS: the notification log %s is not stored: %s", self._key, error_name(error))
             self._is_failing = True
 
 
 def is_finished(entry: SentAlert) -> bool:
-    """Return whether all channels have received the end of the alert."""
+    """Return whether the alert's resolution has been delivered to all channels."""
     return entry.resolved is not None and not any(map(entry.due, entry.delivered))
 
 
 def outdated(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
-    """Find the local alerts that are so old that the shared log has dropped them, so that they are not sent again.
+    """Find local alerts that have already been pruned from the shared log, to avoid resending them.
 
     Args:
         own: The notification log that this recorder has kept from an earlier run.
@@ -181,7 +182,10 @@ def _read(data: bytes) -> NotificationLog:
 
 
 def _is_possible(key: str, entry: SentAlert) -> bool:
-    """Return whether a gateway can have made the entry. Others could keep back later alerts, or their ends."""
+    """Return whether a well-behaved gateway could have produced the entry.
+
+    A forged entry could suppress later alerts or their resolutions.
+    """
     active = entry.active
     last = entry.resolved or active
     if active.id != key or last.id != key:
@@ -193,7 +197,7 @@ def _is_possible(key: str, entry: SentAlert) -> bool:
     if latest_ns >= time.time_ns() + _MAX_AHEAD_NS or len(msgspec.json.encode(entry)) >= _MAX_CHARACTERS:
         return False
 
-    # No channel can have received more than the entry has.
+    # A channel's delivery stage cannot be ahead of the entry itself.
     for is_resolved, severity, repeat in entry.delivered.values():
         if (is_resolved and entry.resolved is None) or severity > active.severity or repeat > active.repeat:
             return False

@@ -1,4 +1,4 @@
-"""A cluster that recorders share: it is watched here only while it is assigned to this one, or has clients here."""
+"""Backend for a cluster shared between recorders, monitored locally only while assigned or in use by clients."""
 
 import asyncio
 import dataclasses
@@ -28,9 +28,9 @@ from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import Tasks
 
 WARM_S: Final = 15.0
-"""Some rules need this long to find a fault. A successor watches beside its predecessor meanwhile."""
+"""Warm-up time that some rules need to detect a fault. During a handover, both recorders monitor for this long."""
 LINGER_S: Final = 30.0
-"""A cluster is watched for this long after its last client, which may be reconnecting."""
+"""Time to keep monitoring after the last client disconnects, in case it reconnects."""
 _OVERVIEW_S: Final = 3.0
 _RECORDING_S: Final = 10.0
 _NOT_MINE: Final = {
@@ -41,15 +41,15 @@ _log = logging.getLogger(__name__)
 
 
 class CoordinatorView(Protocol):
-    """What a `SharedCluster` needs of `Coordinator`.
+    """The subset of `Coordinator` that `SharedCluster` depends on.
 
     Attributes:
-        problem: Why NATS cannot be used, and what to do; "" if it can be used.
-        is_starting: Whether the other recorders are still unknown.
-        alerts: The bucket of the notification logs.
+        problem: Error message with advice while NATS is unavailable, or "".
+        is_starting: Whether initial peer discovery is still in progress.
+        alerts: The bucket that holds the notification logs.
         recordings: The recordings in NATS.
-        active: The clusters whose `reconcile` is called regularly. A cluster adds itself to be watched.
-        tasks: Runs the background tasks of the clusters.
+        active: The clusters whose `reconcile` is called regularly. A cluster adds itself to request monitoring.
+        tasks: The clusters' background tasks.
     """
 
     problem: str
@@ -60,10 +60,10 @@ class CoordinatorView(Protocol):
     tasks: Tasks
 
     async def run(self) -> None:
-        """Watch the clusters that are assigned to this recorder, until cancelled. Further calls return at once."""
+        """Monitor the assigned clusters until cancelled. Subsequent calls return immediately."""
 
     def other_watchers(self, cluster: str) -> list[str]:
-        """Return the names of the other recorders that watch `cluster` (a `shared_name`), ordered like `watchers`."""
+        """Return the names of the other recorders monitoring `cluster` (a `shared_name`), in `watchers` order."""
 
     async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
         """Send a request to another recorder, and return its response. A failure or timeout raises one of `FAILURES`.
@@ -77,18 +77,18 @@ class CoordinatorView(Protocol):
 
 
 class SharedCluster(ObservedCluster):
-    """A real cluster that this recorder watches only while the cluster is assigned to it, or has clients here.
+    """A cluster that this recorder monitors only while it is assigned here or has local clients.
 
     Args:
-        config: The cluster's name, addresses and login.
+        config: The cluster's name, addresses and credentials.
         settings: The file with the alert settings and the retention limits.
         coordinator: Sets `is_assigned` and `has_lease`, and calls `reconcile`.
 
     Attributes:
         key: The cluster's name in NATS.
         journal: The path of the local journal.
-        is_assigned: Whether this recorder should be one of the cluster's watchers.
-        has_lease: Whether this recorder is the watcher that sends the alerts.
+        is_assigned: Whether the cluster is assigned to this recorder.
+        has_lease: Whether this recorder holds the lease to send the cluster's alerts.
     """
 
     def __init__(self, config: ClusterConfig, settings: SettingsFile, coordinator: CoordinatorView) -> None:
@@ -109,19 +109,19 @@ class SharedCluster(ObservedCluster):
         self._description: dict[str, Any] = {}
 
     async def run(self) -> None:
-        """Run the coordinator until cancelled. Return at once if another cluster has already started it."""
+        """Run the coordinator until cancelled. Return immediately if another cluster has already started it."""
         await self._coordinator.run()
 
     @property
     def is_mine(self) -> bool:
-        """Whether this recorder checks the cluster's alerts: from its assignment until the hand-over is complete.
+        """Whether this recorder evaluates the cluster's alerts. True from assignment until handover completes.
 
-        Also True for a standby without the lease. False if the cluster is only watched for local clients.
+        Also True for a standby without the lease. False if the cluster is monitored only for local clients.
         """
         return self._runs("alerts")
 
     def watch_quality(self) -> WatchQuality:
-        """Return how well this recorder knows the cluster.
+        """Return the quality of this recorder's view of the cluster.
 
         In the result, `has_data` means that the recorder knows the cluster's current state, and `is_warm` that
         the recorder became responsible for the cluster more than `WARM_S` seconds ago.
@@ -131,9 +131,9 @@ class SharedCluster(ObservedCluster):
         return WatchQuality(has_data, time.monotonic() - self._mine_since_s > WARM_S)
 
     def resume(self) -> None:
-        """Assign the cluster to this recorder if its notification log on disk has alerts whose end is undelivered.
+        """Claim the cluster if its on-disk notification log has alerts whose resolution has not been delivered.
 
-        Call this at the start of the process, because the other recorders may not know about these alerts.
+        Call this at startup, because the other recorders may not know about these alerts.
         """
         if Notifier(lambda: self.alert_settings, self._log_path).unfinished_kinds:
             self.is_assigned = True
@@ -183,7 +183,7 @@ class SharedCluster(ObservedCluster):
         self._notify(Watching(is_watched=False))
 
     def readiness(self) -> ClusterReadiness:
-        """Return the checks of `ObservedCluster.readiness`, plus whether NATS can be used.
+        """Return the checks of `ObservedCluster.readiness`, plus whether NATS is available.
 
         Once the coordinator has started, the result has no checks unless `is_mine`.
         """
@@ -195,8 +195,8 @@ class SharedCluster(ObservedCluster):
     def overview(self) -> dict[str, Any]:
         """Return the web page's data, in the format of `Overview.describe`, without waiting.
 
-        Unless `is_mine`, another recorder is asked in the background, and its last response is returned if it is
-        recent. Without any data, the result describes an unknown state and has `is_reading` set.
+        For an unassigned cluster, this queries another recorder in the background and returns its cached response, if
+        fresh. Without any data, the result describes an unknown state and has `is_reading` set.
         """
         if not self.is_mine:
             if not self._runs("overview"):
@@ -207,7 +207,7 @@ class SharedCluster(ObservedCluster):
         return super().overview() or self._overview.describe(ClusterState(now_ns=now_ns), now_ns) | {"is_reading": True}
 
     def shared_overview(self) -> bytes:
-        """Return the `pack_overview` of the current state, as the response to another recorder's overview request."""
+        """Serialize the current state with `pack_overview`, in response to another recorder's request."""
         monitor = self._monitor
         state, now_ns = (monitor.state, monitor.now_ns()) if monitor else (ClusterState(), time.time_ns())
         return pack_overview(state, now_ns, self._overview, self.readiness().problems)
@@ -215,7 +215,7 @@ class SharedCluster(ObservedCluster):
     async def write_recording(self, target: Path, since_ns: EpochNs, until_ns: EpochNs) -> bool:
         """Write a time range of the recording to a new file, and fill its gaps from the recordings in NATS.
 
-        This can wait, with a timeout, for other recorders to upload their latest data. Failures of NATS are not raised.
+        This can wait, with a timeout, for other recorders to upload their latest data. NATS errors are suppressed.
 
         Args:
             target: The file to create.
@@ -252,7 +252,7 @@ class SharedCluster(ObservedCluster):
         return self.has_lease and not self.shared_alerts.is_loading
 
     def _can_hand_over(self) -> bool:
-        """Return whether the successors can send all notifications that are left."""
+        """Return whether the other recorders can take over all outstanding notifications."""
         if self._alerting is None:
             return False
         notifier = self._alerting.notifier
@@ -274,7 +274,7 @@ class SharedCluster(ObservedCluster):
                 await self._is_released.wait()
         _log.info("other recorders now watch %s", self._config.name)
         if self._log_path is not None:
-            with suppress(OSError):  # if the cluster came back while NATS is down, this log would send old news
+            with suppress(OSError):  # a stale log would resend old alerts if reassigned during a NATS outage
                 await asyncio.to_thread(self._log_path.unlink)
 
     async def _watch_and_forget(self) -> None:

@@ -1,7 +1,7 @@
-"""What a watcher tells another recorder for its web page.
+"""Exchange cluster overviews between recorders, for display on their web pages.
 
-Anybody who can write to NATS can send it. So it is only data, as in a stranger's recording, and the recorder that shows
-it builds the advice, with all commands and links, from its own rules.
+The payload is untrusted, since anyone with write access to NATS can send it. It therefore contains only data. The
+receiving recorder generates all advice, including commands and links, from its own rules.
 """
 
 from collections.abc import Iterable
@@ -35,13 +35,13 @@ _decoder: Final = msgspec.json.Decoder(_SharedOverview)
 
 
 def pack_overview(state: ClusterState, now_ns: EpochNs, overview: Overview, failed: Iterable[Check]) -> bytes:
-    """Return the compressed data from which another recorder builds its page with `describe_shared`.
+    """Serialize and compress an overview for another recorder to decode with `describe_shared`.
 
     Args:
         state: The cluster's current state.
         now_ns: The monitor's current time.
         overview: Provides the latest incidents.
-        failed: The checks that fail for the cluster in this recorder.
+        failed: The cluster's failing readiness checks on this recorder.
     """
     rows, is_reading = overview.rows()
     return pack(
@@ -62,22 +62,22 @@ def _without_evidence(row: IncidentRow) -> IncidentRow:
 
 
 def describe_shared(data: bytes, config: ClusterConfig, recorder: str) -> dict[str, Any]:
-    """Return the page's data, as from `Overview.describe`, for a cluster that another recorder watches.
+    """Build web page data, in the `Overview.describe` format, for a cluster monitored by another recorder.
 
     Args:
-        data: The other recorder's result of `pack_overview`, which is not trusted.
+        data: Untrusted `pack_overview` output from the other recorder.
         config: This recorder's configuration of the cluster.
         recorder: The other recorder's name, for the text of `problems`.
 
     Raises:
-        SharingError: The data is damaged.
+        SharingError: The data is corrupt.
     """
     shared = unpack(data, _decoder, "the overview")
     try:
         state = restore(shared.checkpoint)
         page = Overview(config.name, config.environment, shared.rows).describe(state, shared.now_ns)
         lines = [SLOWED] if slowdown_of(state) > config.slowdown else []
-    except Exception:  # noqa: BLE001 - values of the right types can still contradict each other in any way
+    except Exception:  # noqa: BLE001 - well-typed values can still be arbitrarily inconsistent
         raise SharingError("the overview is damaged") from None
     lines += (f"Not {check} at the recorder {recorder}. Its own page says why." for check in sorted(shared.failed))
     return page | {"is_reading": shared.is_reading, "problems": "\n".join(lines)}

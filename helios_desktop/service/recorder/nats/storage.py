@@ -1,4 +1,4 @@
-"""Keys in JetStream. Whatever is found there can be damaged, or be written by an attacker."""
+"""JetStream key-value storage and serialization. Stored values are untrusted and may be corrupt."""
 
 import re
 import zlib
@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 
 class SharingError(Exception):
-    """Data from NATS cannot be used. The text is a clause for the user, such as "the overview is damaged"."""
+    """Raised for invalid data from NATS. The message is a user-facing clause, such as "the overview is damaged"."""
 
 
 FAILURES: Final = (NatsError, OSError, SharingError, *MALFORMED)
@@ -28,7 +28,7 @@ FAILURES: Final = (NatsError, OSError, SharingError, *MALFORMED)
 def shared_name(cluster: str) -> str:
     """Convert a cluster's configured name to its name in NATS keys and subjects: "prod" becomes "helios-prod".
 
-    Characters that are not allowed become "-". A checksum is then appended, to keep different clusters apart.
+    Invalid characters are replaced with "-", in which case a checksum is appended to avoid collisions.
     """
     name = _INVALID_IN_NAME.sub("-", cluster)
     return f"helios-{name}" if name == cluster else f"helios-{name}-{zlib.crc32(cluster.encode()):08x}"
@@ -43,12 +43,12 @@ def unpack(data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
     """Decompress and decode a value from NATS.
 
     Args:
-        data: A result of `pack`, which is not trusted.
+        data: Untrusted output of `pack`.
         decoder: The decoder for the expected type.
         what: The subject of the error message, such as "the overview".
 
     Raises:
-        SharingError: The data is damaged.
+        SharingError: The data is corrupt.
     """
     try:
         return decoder.decode(decompress(data, _MAX_BYTES))
@@ -57,14 +57,14 @@ def unpack(data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
 
 
 class Bucket:
-    """A key-value bucket. The methods raise `FAILURES`.
+    """A JetStream key-value bucket. Methods may raise any of `FAILURES`.
 
     Unlike nats-py's `KeyValue`, it can write before JetStream has responded: subscribers of `subjects` get the value.
 
     Args:
-        connection: The connection to NATS.
+        connection: The NATS connection.
         name: The bucket's name. `repair` creates the bucket.
-        ttl_s: How long a new bucket keeps each value; None for no limit.
+        ttl_s: Value TTL to set when creating the bucket, or None for no expiry.
     """
 
     def __init__(self, connection: NatsConnection, name: str, ttl_s: float | None = None) -> None:
@@ -89,7 +89,7 @@ class Bucket:
             self._may_be_missing = False
 
     async def get(self, key: str) -> bytes:
-        """Read the value of `key` from NATS; b"" if the key or the bucket does not exist.
+        """Return the value of `key`, or b"" if the key or bucket does not exist.
 
         Raises one of `FAILURES` if NATS is disconnected, rejects a request, or does not respond within `REQUEST_S`.
         """
