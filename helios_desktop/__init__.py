@@ -1,1 +1,4 @@
-"""Helios Desktop: a monitor for Raft clusters. `core/` knows the cluster; `qt/`, `cli/` and `api.py` show it."""
+"""Helios Desktop, a monitor for Raft clusters.
+
+`core/` contains the monitoring logic. `qt/`, `cli/` and `api.py` are its front ends.
+"""

@@ -1,11 +1,11 @@
-"""The public interface for Python programs: connect to a cluster, read its present state, and follow its events.
+"""Public Python API: connect to a cluster, check its health and stream its events.
 
     async with connect("localhost:8080", username="admin", password="admin123") as cluster:
         print(cluster.health.headline)
         async for incident in cluster.incidents():
             print(incident.text())
 
-`docs/reference/python.md` describes the names in `__all__`. Everything else can change with each version.
+The names in `__all__` are documented in `docs/reference/python.md`. All others may change without notice.
 """
 
 import asyncio
@@ -76,15 +76,18 @@ __all__ = [
 
 MAX_WAITING: Final = 10_000
 SETTLE_S: Final = 3.0
-"""`connect` waits this long for the other members after the first status. Without them, the health is unknown."""
+"""Maximum time that `connect` waits for the other members after the first status.
+
+Health is unknown until they report.
+"""
 
 
 class ConnectError(Exception):
-    """The cluster cannot be watched. The text says why, and what to do."""
+    """Raised when `connect` fails. The message gives the cause and a suggested fix."""
 
 
 class Cluster:
-    """A cluster that is being watched. Lost connections are opened again."""
+    """A monitored cluster, as yielded by `connect`. Reconnects automatically."""
 
     def __init__(self, monitor: Monitor, running: "asyncio.Task[None]") -> None:
         self._monitor = monitor
@@ -92,18 +95,18 @@ class Cluster:
 
     @property
     def name(self) -> str:
-        """The name as in the list of saved clusters, or at the gateway that serves it; otherwise its address."""
+        """The cluster's saved name or its name on the gateway, falling back to its address."""
         return self._monitor.config.name
 
     @property
     def health(self) -> ClusterHealth:
-        """The current health by the members' reports: headline, writes, leader, term, members, and the reasons."""
+        """The cluster's current health: headline, write availability, leader, term, members and findings."""
         return assess(self._monitor.state, self._monitor.now_ns())
 
     async def events(self) -> AsyncIterator[Event]:
-        """Yield each event from now on (docs/reference/events.md), until the context manager of the cluster exits.
+        """Yield new events until the `connect` context exits. See docs/reference/events.md for the event types.
 
-        If the program is so slow that `MAX_WAITING` events wait, or 16 MiB of them, old ones are dropped.
+        If the consumer falls behind by `MAX_WAITING` events or 16 MiB, the oldest events are dropped.
         """
         waiting: asyncio.Queue[int | None] = asyncio.Queue()
         kept = EventCache()
@@ -126,15 +129,15 @@ class Cluster:
                 if (event := kept.pop(number)) is not None:
                     yield event
             if not self._running.cancelled():
-                self._running.result()  # raises why the monitor has failed
+                self._running.result()  # re-raises the monitor's exception
         finally:
             self._running.remove_done_callback(end)
             remove_listener()
 
     async def incidents(self) -> AsyncIterator[Incident]:
-        """Yield each incident when it begins, changes or is resolved. Active incidents come first.
+        """Yield the open incidents, then an update whenever an incident starts, changes or is resolved.
 
-        All versions of one incident have the same `key`. Times are in nanoseconds since the epoch.
+        All updates of an incident share the same `key`. Timestamps are in nanoseconds since the Unix epoch.
         """
         for incident in self._monitor.state.open_incidents:
             yield incident
@@ -158,27 +161,31 @@ async def connect(
     allows_plain_text: bool = False,
     ask: Ask | None = None,
 ) -> AsyncIterator[Cluster]:
-    """Watch a cluster, and yield it as soon as its health is known, or `SETTLE_S` after the first status.
+    """Connect to a cluster and monitor it for the duration of the context.
 
-    During an outage, its health is unknown, and `health.detail` says what each address does.
+    Entering the context waits until the cluster's health is known, or for `SETTLE_S` after the first status. If the
+    cluster is down, its health is unknown and `health.detail` describes the state of each address.
 
     Args:
-        source: An address like localhost:8080, several separated by commas, or the name of a saved
-            cluster, whose login is used.
-        username: The user, for a login with `password`.
-        password: The password, if the cluster needs a login.
-        token: A token to use instead of a password.
-        ca_file: The PEM file with the CA certificates for TLS. If this file or the next two are renewed, the new files
-            are used.
-        cert_file: The PEM file with the client certificate.
-        key_file: The PEM file with the key of the client certificate.
-        insecure_skip_tls_verify: Accept any certificate, so that anyone on the network path can pose as the cluster.
-        metrics_port: Where the members of etcd have their metrics; 0 tries the usual ports.
-        allows_plain_text: Send the password or the token unencrypted to another machine.
-        ask: Supplies a missing password. Without it, a missing password is an error.
+        source: An address such as localhost:8080, a comma-separated list of addresses, or the name of a saved cluster.
+            A saved cluster uses its stored credentials.
+        username: Username for password authentication.
+        password: Password, if the cluster requires authentication.
+        token: Access token to use instead of a password.
+        ca_file: Path to a PEM bundle of trusted CA certificates. This file, `cert_file` and `key_file` are reloaded if
+            they are rotated.
+        cert_file: Path to the PEM client certificate.
+        key_file: Path to the PEM private key for the client certificate.
+        insecure_skip_tls_verify: Disable TLS certificate verification. This allows man-in-the-middle attacks.
+        metrics_port: Metrics port of the etcd members, or 0 to try the usual ports.
+        allows_plain_text: Allow sending the password or token to a remote host without TLS.
+        ask: Async callback that prompts for a missing password. If omitted, a missing password is an error.
+
+    Yields:
+        The monitored cluster.
 
     Raises:
-        ConnectError: The cluster cannot be watched.
+        ConnectError: The source or credentials are invalid, or the initial connection failed.
     """
     options = SourceOptions(
         name=source,
@@ -210,16 +217,20 @@ async def connect(
 
 @dataclass(frozen=True)
 class Recording:
-    """The contents of a recording: its `incidents`, oldest first."""
+    """A recording loaded by `read_recording`.
+
+    Attributes:
+        incidents: The recorded incidents, oldest first.
+    """
 
     incidents: tuple[Incident, ...]
 
 
 def read_recording(path: str | Path) -> Recording:
-    """Read a recording. This call blocks.
+    """Load the incidents from a recording file. Performs blocking I/O.
 
     Raises:
-        RecordingError: The file cannot be read. The message gives the cause and the next step.
+        RecordingError: The file cannot be read. The message gives the cause and a suggested fix.
     """
     rows = all_incident_rows(Path(path), TimeWindow())
     return Recording(tuple(row.incident for row in rows))

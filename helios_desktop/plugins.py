@@ -1,4 +1,4 @@
-"""The kinds of clusters beside Helios. This is the only place that imports them."""
+"""Plugins for cluster types other than Helios. The core never imports them directly."""
 
 from typing import Final
 
@@ -11,6 +11,6 @@ PLUGINS: Final[list[Plugin]] = [
 
 
 def register_plugins() -> None:
-    """Add them to the core. Each entry point calls this first."""
+    """Register all plugins with the core. Every entry point calls this at startup."""
     for plugin in PLUGINS:
         register(plugin)
