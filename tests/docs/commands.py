@@ -1,4 +1,4 @@
-"""Generates docs/reference/commands.md from the click commands."""
+"""Generate docs/reference/commands.md from the click commands."""
 
 from inspect import cleandoc
 from typing import Final
@@ -12,19 +12,19 @@ from helios_packaging.documents import DESKTOP, commands
 HEAD: Final = f"""\
 # Commands
 
-`--help` and the man pages list the options of each command.
+For a command's options, run it with `--help` or see its man page.
 
 {SOURCE_HELP}
 
-{RECORDING_HELP} That does not apply to `check`, `fetch` and `record`.
+{RECORDING_HELP} The exceptions are `check`, `fetch`, `record` and `status`, which need a live connection.
 
-| command | what it does |
+| Command | Description |
 |---|---|"""
 
 
 def commands_page() -> str:
-    """Return the page."""
-    exit_codes = f"\n## Exit codes of `{DESKTOP}`\n\n| code | meaning |\n|---|---|"
+    """Render the command reference as Markdown."""
+    exit_codes = f"\n## `{DESKTOP}` exit codes\n\n| Code | Meaning |\n|---|---|"
     codes = (f"| {code.value} | {meaning} |" for code, meaning in MEANINGS.items())
     return "\n".join([HEAD, *map(_row, commands()), exit_codes, *codes, ""])
 

@@ -1,4 +1,4 @@
-"""Generates the pages that come from the program. `make docs` runs this."""
+"""Regenerate the documentation pages that are derived from the source code. Run by `make docs`."""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Generates docs/rules.md from the declarations of the rules."""
+"""Generate docs/rules.md from the rule declarations."""
 
 from typing import Final
 
@@ -8,33 +8,38 @@ from helios_desktop.core.cluster.rules.rule import Rule, Scope
 HEAD: Final = """\
 # Rules
 
-Each fault has a cause: the first of these rules that explains it. The table has the first steps of its advice;
-*Why?* and the report have all of them. Their commands only read; a step that changes an etcd cluster links to etcd's
-instructions. A rule finds nothing if the servers do not report what it reads.
+Helios Desktop diagnoses faults with the rules below. The first rule that explains a fault is reported as its cause.
+A rule can fire only if the servers report the data it needs.
 
-An *effect* is an incident only while no cause is known. A *condition* is an incident of its own, whatever else happens.
-*Planned work* has no alert.
+The table lists the first recommended steps for each cause. For the full list, click *Why?* in the app or generate a
+report. Suggested commands are read-only; steps that modify an etcd cluster link to the etcd documentation.
 
-| cause | what it reads | when it fires | what to do |
+Some rules are marked with a category:
+
+- An *effect* is reported as an incident only while no cause is known.
+- A *condition* is always reported as a separate incident.
+- *Planned work* does not trigger an alert.
+
+| Cause | Inputs | Trigger | Recommended steps |
 |---|---|---|---|\
 """
 MIXIN_HEAD: Final = """
-## The alerts of etcd's mixin
+## Equivalent etcd mixin alerts
 
-etcd's own alerts for Prometheus (`contrib/mixin` in etcd 3.6), and the rules that cover the same faults.
+This table maps etcd's Prometheus alerts (`contrib/mixin` in etcd 3.6) to the rules that cover the same faults.
 
-| alert | rules | remark |
+| Alert | Rules | Notes |
 |---|---|---|"""
 MIXIN_ALERTS: Final = {
     "etcdMembersDown": "",
     "etcdInsufficientMembers": "",
     "etcdNoLeader": "",
-    "etcdHighNumberOfLeaderChanges": "Elections that are minutes apart are each noted, but send no alert.",
+    "etcdHighNumberOfLeaderChanges": "Elections that are minutes apart are recorded, but do not trigger an alert.",
     "etcdHighNumberOfFailedGRPCRequests": (
-        "Known as noise: it also counts watches that clients end. Failed writes are in `slow_writes`."
+        "Known to be noisy: it also counts watches cancelled by clients. `slow_writes` covers failed writes."
     ),
     "etcdGRPCRequestsSlow": (
-        "Only for writes. The time of all requests needs `--metrics=extensive`, which is off by default."
+        "Covers writes only. Latency for all requests requires `--metrics=extensive`, which is off by default."
     ),
     "etcdMemberCommunicationSlow": "",
     "etcdHighNumberOfFailedProposals": "",
@@ -43,10 +48,10 @@ MIXIN_ALERTS: Final = {
     "etcdDatabaseQuotaLowSpace": "",
     "etcdExcessiveDatabaseGrowth": "",
     "etcdDatabaseHighFragmentationRatio": (
-        "Known as noise: new data fills the free space first. Near the quota, `low_space` advises a defragmentation."
+        "Known to be noisy: new data reuses free space first. Near the quota, `low_space` recommends defragmenting."
     ),
 }
-"""Each with a remark, which it needs if it has no counterpart."""
+"""Notes for each mixin alert. A note is required if no rule covers the alert."""
 COUNTERPARTS: Final = {
     "etcdDatabaseQuotaLowSpace": ("low_space", "no_space"),
     "etcdExcessiveDatabaseGrowth": ("filling_up", "key_flood", "no_compaction"),
@@ -76,17 +81,17 @@ _SCOPES: Final = {Scope.CAUSE: "", Scope.EFFECT: "effect", Scope.CONDITION: "con
 
 
 def rules_page() -> str:
-    """Return the page."""
+    """Render the rule reference as Markdown."""
     return "\n".join([HEAD, *map(_row, RULES.values()), MIXIN_HEAD, *map(_mixin_row, MIXIN_ALERTS), ""])
 
 
 def fires(rule: Rule) -> str:
-    """Return when a rule fires: the docstring of its file, on one line."""
+    """Return a rule's trigger description: its module docstring, joined into one line."""
     return " ".join((MODULES[rule.name].__doc__ or "").split())
 
 
 def counterparts(alert: str) -> list[str]:
-    """Return the names of the rules that cover an alert of the mixin."""
+    """Return the names of the rules that cover a mixin alert."""
     return [name for name in RULES if name in COUNTERPARTS.get(alert, ())]
 
 

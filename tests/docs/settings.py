@@ -1,4 +1,4 @@
-"""Generates the pages of the settings and of the server's configuration from their declarations."""
+"""Generate the settings and server configuration reference pages from their schemas."""
 
 from msgspec import Struct
 
@@ -7,26 +7,26 @@ from helios_desktop.core.config.setting_schema import Setting, sections_of
 DESKTOP_HEAD = """\
 # Settings
 
-Choose *Settings…* (Ctrl+,) in the window, or edit `settings.toml` (on Linux in `~/.config/helios-desktop`). Changes
+Choose *Settings…* (Ctrl+,) in the app, or edit `settings.toml` (on Linux in `~/.config/helios-desktop`). Changes
 take effect immediately.
 """
 SERVER_HEAD = """\
-# Configuration of the recorder and the demo server
+# Server configuration
 
-These are the keys of the file that `helios-gateway --config FILE` reads. An environment variable such as
-`HELIOS_GATEWAY_SERVER_PORT` overrides the file. `--check-config` checks it, and names the valid values of a wrong key.
-SIGHUP reloads the keys with ↻.
+To configure the recorder or the demo server, pass a TOML file to `helios-gateway --config FILE`. Environment variables
+such as `HELIOS_GATEWAY_SERVER_PORT` override the file. Use `--check-config` to validate the configuration; errors list
+the accepted values. Keys marked ↻ are reloaded on SIGHUP.
 """
 
 
 def settings_page(root: type[Struct], head: str) -> str:
-    """Return the page."""
+    """Render a settings schema as Markdown, with one table per section after `head`."""
     parts = [head]
     for section in sections_of(root):
         parts.append(f"## [{section.name}]\n")
         if section.about:
             parts.append(f"{section.about}\n")
-        rows = ["| key | default | description |", "|---|---|---|", *map(_row, section.settings)]
+        rows = ["| Key | Default | Description |", "|---|---|---|", *map(_row, section.settings)]
         parts.append("\n".join(rows) + "\n")
     return "\n".join(parts)
 

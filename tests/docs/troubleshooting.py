@@ -1,4 +1,4 @@
-"""Generates docs/how-to/troubleshooting.md: the error messages of the program, grouped by symptom."""
+"""Generate docs/how-to/troubleshooting.md, which lists error messages by symptom."""
 
 from typing import Final
 
@@ -8,18 +8,20 @@ from helios_desktop.core.sources.net.failures import explain
 HEAD: Final = """\
 # Troubleshooting
 
-`helios-desktop check SOURCE` tests a connection step by step, and suggests what to do about the step that fails. *Test
-connection* in the window does the same. `helios-desktop doctor` checks this machine.
+To diagnose a connection problem, run `helios-desktop check SOURCE` or click *Test connection* in the app. Both test the
+connection step by step and suggest a fix. To check your installation, run `helios-desktop doctor`.
 
-Search this page for the message that you see. These problems are common:
+If you have an error message, search for it on this page.
 
-| you see | what to do |
+## Common problems
+
+| Symptom | Solution |
 |---|---|
-| only one Helios node reports, or the leader is unknown | [enter the gateways of all nodes](helios.md) |
-| `helios-desktop etcd` finds no certificates on a node | use `sudo`: usually only root can read them |
-| a TLS error | run `check`: it says which certificate has expired, who issued it, or which names it is for |
-| no graphs of etcd's disk and database | no metrics: [record on a node](kubernetes.md), or use `--metrics-port` |
-| only one etcd member reports through a tunnel | [forward one port per member](etcd.md) |
+| Only one Helios node reports, or the leader is unknown | [Add every node's gateway](helios.md). |
+| `helios-desktop etcd` finds no certificates on a node | Use `sudo`. Usually only root can read them. |
+| TLS error | Run `check` to see which certificate has expired, who issued it, or which names it covers. |
+| No etcd disk or database graphs | Metrics are missing. [Record on a node](kubernetes.md) or set `--metrics-port`. |
+| Only one etcd member reports through a tunnel | [Forward one port per member](etcd.md). |
 """
 GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     "Connection refused": (
@@ -41,8 +43,8 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     ),
     "Authentication failed": (
         (
-            "A refused password is not sent again, because that would lock the account. A command continues with the "
-            "other gateways, and exits with code 4 if none is left."
+            "A rejected password is not retried, to avoid locking the account. CLI commands continue with the "
+            "remaining gateways, and exit with code 4 if all of them reject the login."
         ),
         (
             Cause.BAD_CREDENTIALS,
@@ -55,7 +57,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
         ),
     ),
     "No messages received": (
-        "The connection is open. First check that the topic is turned on under *Subscriptions*, in the top bar.",
+        "If you are connected but see no data, check that the topic is enabled under *Subscriptions* in the top bar.",
         (
             Cause.REST_REFUSED,
             Cause.HUB_NOT_RUNNING,
@@ -68,8 +70,8 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     ),
     "Connection drops": (
         (
-            "Helios Desktop reconnects automatically: after one second at first, later after half a minute at most. "
-            "The missing time shows as a gap."
+            "Helios Desktop reconnects automatically, backing off from 1 second to a maximum of 30 seconds. "
+            "The disconnected period appears as a gap."
         ),
         (
             Cause.SERVER_CLOSED,
@@ -88,33 +90,34 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     ),
 }
 REST: Final = """\
-## The window does not open
+## The app does not start
 
 ```sh
 helios-desktop doctor
 ```
 
-| message | what to do |
+| Message | Solution |
 |---|---|
-| The window needs system libraries | run the command that the message names: it installs what is missing |
-| There is no display | specify a cluster to get a plain-text overview, or use `--screenshot FILE` |
-| No keyring found | install and unlock one, or log in again at each start |
-| less than 1 GB free | free some space: until then, nothing is recorded |
+| The GUI needs system libraries | Run the install command shown in the message. |
+| There is no display | Specify a cluster to get a plain-text overview, or use `--screenshot FILE`. |
+| No keyring found | Install and unlock a keyring, or log in each time you start the app. |
+| less than 1 GB free | Free up disk space. Recording is paused until you do. |
 
-## A bug report
+## Reporting a bug
 
-Attach the output of `helios-desktop doctor` and the log, on Linux `~/.local/state/helios-desktop/helios-desktop.log`.
-`--log-level debug` adds details. The log contains no passwords or tokens, but it does contain host names and paths.
+Attach the output of `helios-desktop doctor` and the log (`~/.local/state/helios-desktop/helios-desktop.log` on Linux).
+For more detail, run with `--log-level debug`.
+The log contains no passwords or tokens, but it does contain host names and paths.
 """
 
 
 def troubleshooting_page() -> str:
-    """Return the page."""
+    """Render the troubleshooting guide as Markdown."""
     parts = [HEAD]
     for title, (text, causes) in GROUPS.items():
         rows = "\n".join(f"| {each.summary} | {each.next_step} |" for each in (explain(cause, "") for cause in causes))
         parts.append(
-            f"## {title}\n\n{text}\n\n".replace("\n\n\n\n", "\n\n") + f"| message | what to do |\n|---|---|\n{rows}\n"
+            f"## {title}\n\n{text}\n\n".replace("\n\n\n\n", "\n\n") + f"| Message | Solution |\n|---|---|\n{rows}\n"
         )
     parts.append(REST)
     return "\n".join(parts)
