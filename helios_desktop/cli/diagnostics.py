@@ -105,12 +105,12 @@ def _check_loop(qt_version: str) -> StepConclusion:
         check_loop()
     except OSError as error:
         return _failed(
-            f"The window cannot connect to a port on this machine: {error.strerror or 'timed out'}.",
+            f"The GUI cannot connect to a port on this machine: {error.strerror or 'timed out'}.",
             "Check that the loopback interface is up, and that no firewall blocks 127.0.0.1.",
         )
     except Exception as error:  # noqa: BLE001 - an incompatible event loop can raise anything
         return _failed(
-            f"The window cannot connect to anything: its event loop fails with this Python ({error_kind(error)}).",
+            f"The GUI cannot connect to anything: its event loop fails with this Python ({error_kind(error)}).",
             "Update Helios Desktop, or install it with an older Python: uv tool install --python 3.11 .",
         )
     return ok(f"Qt {qt_version}; its system libraries are installed, and its event loop can connect.")

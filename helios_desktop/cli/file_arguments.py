@@ -22,7 +22,7 @@ reanalyze_option: Final = click.option(
     "--reanalyze",
     "reanalyzes",
     is_flag=True,
-    help="Judge a copy of a recording by this version's rules.",
+    help="Reanalyze a copy of the recording with current rules.",
 )
 
 
@@ -45,7 +45,7 @@ def recording_argument(callback: Callback) -> Callback:
         history = None if is_file else history_of(files[0])
         return await callback(recording=history or path, **values)
 
-    explanation = "CLUSTER is the name or address of a cluster whose history the app has recorded."
+    explanation = "CLUSTER is the name or address of a cluster with recorded history."
     with_recording.__doc__ = f"{inspect.getdoc(callback) or ''}\n\n{explanation}"
     return click.argument(
         "files", metavar="RECORDING | CLUSTER", nargs=-1, required=True, type=click.Path(readable=False)

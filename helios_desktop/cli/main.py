@@ -25,16 +25,16 @@ from helios_desktop.core.system.version import PROGRAM
 
 COMMANDS: Final = {
     "check": "Test the connection to a cluster.",
-    "doctor": "Check this machine.",
+    "doctor": "Check the local installation.",
     "export": "Export the timeline to a file.",
     "fetch": "Download history from a recorder.",
-    "incidents": "Print incidents with their causes.",
-    "info": "Show what a recording contains.",
-    "record": "Record a cluster.",
-    "report": "Save an incident report.",
+    "incidents": "List incidents and their causes.",
+    "info": "Show information about a recording.",
+    "record": "Record a cluster to a file.",
+    "report": "Generate an HTML incident report.",
     "status": "Print a cluster's health and exit.",
     "tail": "Print events in the terminal.",
-    "trim": "Save part of a recording.",
+    "trim": "Extract a time range from a recording.",
 }
 """Subcommand summaries by name, kept here so that `--help` need not import the subcommands.
 
@@ -151,7 +151,7 @@ program: Final = _Program(
     params=window.command.params,
     callback=window.command.callback,
     help=window.command.help,
-    epilog=f"Each command has its own --help.\n\n{window.command.epilog}",
+    epilog=f"Run “{PROGRAM} COMMAND --help” for help on a command.\n\n{window.command.epilog}",
 )
 
 

@@ -152,21 +152,21 @@ def out(meaning: str, *, allows_dash: bool = False) -> Decorator:
 json_lines: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
 json_object: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
 periodic: Final = click.option(
-    "--periodic", "has_periodic", is_flag=True, help="Include periodic messages, like status."
+    "--periodic", "has_periodic", is_flag=True, help="Include periodic messages, such as status."
 )
 notify: Final = click.option(
-    "--notify", "notifies", is_flag=True, help="Send alerts to the webhook and the command in the settings."
+    "--notify", "notifies", is_flag=True, help="Send alerts to the configured webhook and command."
 )
 types: Final = click.option(
     "--type",
     "types",
     metavar="TYPES",
     type=names("state_change"),
-    help="Only these types, like state_change,leader_change.",
+    help="Filter by event type, e.g. state_change,leader_change.",
 )
 new_recording: Final = combined(
     [
-        out("The new recording (.helios)."),
-        click.option("--force", "overwrites", is_flag=True, help="Replace an existing file."),
+        out("Output recording file (.helios)."),
+        click.option("--force", "overwrites", is_flag=True, help="Overwrite an existing file."),
     ]
 )

@@ -34,13 +34,13 @@ from helios_desktop.core.sources.registry import source_of_scheme
 from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 
 _LOGIN_HELP: Final = (
-    "A password comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the "
-    "keyring."
+    "Passwords are read from HELIOS_PASSWORD, a file, the keyring or a prompt. Tokens are read from HELIOS_TOKEN, a "
+    "file or the keyring."
 )
 SOURCE_HELP: Final = (
-    "SOURCE is the address of a Helios gateway or a recorder, like localhost:8080, several of them separated by "
-    f"commas, or the name of a saved cluster. {_LOGIN_HELP}\n\n"
-    "For etcd, it is etcd://10.0.0.1:2379, or “etcd” for the one on this machine."
+    "SOURCE is the address of a Helios gateway or recorder (such as localhost:8080), a comma-separated list of "
+    f"addresses, or the name of a saved cluster. {_LOGIN_HELP}\n\n"
+    "For etcd, use a URL such as etcd://10.0.0.1:2379, or “etcd” for the local instance."
 )
 RECORDING_HELP: Final = "SOURCE can also be a recording."
 _FILE_SUFFIXES: Final = frozenset({".log", ".gz", ".xz", ".tar", ".tgz", ".txt", SUFFIX})
@@ -158,15 +158,15 @@ def _check_count(context: click.Context, _argument: click.Parameter, names: tupl
 _OPTIONS: Final = combined(
     [
         click.argument("names", metavar="[SOURCE]", nargs=-1, callback=_check_count, shell_complete=_complete),
-        click.option("--connect", metavar="SOURCE", help="A cluster that is named like a file or a command."),
+        click.option("--connect", metavar="SOURCE", help="Treat SOURCE as a cluster, not a file or command."),
         connection_options,
-        click.option("--demo", "is_demo", is_flag=True, help="A simulated cluster."),
-        click.option("--nodes", metavar="N", type=number(int, 1, 9), help="Number of nodes of the demo (default: 3)."),
+        click.option("--demo", "is_demo", is_flag=True, help="Run a simulated cluster."),
+        click.option("--nodes", metavar="N", type=number(int, 1, 9), help="Number of demo nodes (default: 3)."),
         click.option(
             "--seed", metavar="N", type=number(int, 0, 2**63 - 1), help="Random seed, for a reproducible demo."
         ),
         click.option(
-            "--speed", metavar="X", type=number(float, 1, 50), help="Simulated seconds per second (default: 1)."
+            "--speed", metavar="X", type=number(float, 1, 50), help="Simulation speed multiplier (default: 1)."
         ),
         click.option("--random-faults", "has_random_faults", is_flag=True, help="Inject random faults into the demo."),
     ]
@@ -255,7 +255,7 @@ def _source(
 
 def _require_source(source: ResolvedSource) -> None:
     if source.link:
-        raise click.UsageError("a link works only with the window: enter the server's address, like localhost:8080.")
+        raise click.UsageError("a link works only with the GUI: enter the server's address, like localhost:8080.")
     if not source.is_given:
         raise click.UsageError(
             "no cluster given: use --demo, an address like localhost:8080, or the name of a saved cluster."

@@ -103,9 +103,9 @@ _since: Final = click.option(
     "--since",
     metavar="T",
     type=instant,
-    help="Start: 10:30, 2024-01-15T10:30:00+01:00, or 30m (ago, or before a recording's end).",
+    help="Start time: 10:30, 2024-01-15T10:30:00+01:00, or 30m (ago, or before a recording's end).",
 )
-_until: Final = click.option("--until", metavar="T", type=instant, help="End, written like --since.")
+_until: Final = click.option("--until", metavar="T", type=instant, help="End time, same format as --since.")
 
 
 def since_until(callback: Callback) -> Callback:

@@ -66,45 +66,47 @@ def main(arguments: Sequence[str] | None = None) -> int:
 @click.option(
     "--config", type=click.Path(readable=False, path_type=Path), metavar="FILE", help="Read this configuration file."
 )
-@click.option("--check-config", is_flag=True, help="Check the configuration and exit.")
+@click.option("--check-config", is_flag=True, help="Validate the configuration and exit.")
 @click.option("--print-config", is_flag=True, help="Print a configuration file with all defaults and exit.")
 @click.option(
     "--cluster",
     multiple=True,
     metavar="SOURCE",
-    help="A real cluster: https://node1:8443, etcd://10.0.0.1:2379, or a saved name. Can be repeated.",
+    help="Cluster to record: https://node1:8443, etcd://10.0.0.1:2379, or a saved name. Can be repeated.",
 )
 @connection_options
-@click.option("--nats", metavar="ADDRESS", help="Divide the clusters among recorders, over NATS JetStream.")
+@click.option("--nats", metavar="ADDRESS", help="Distribute clusters among recorders via this NATS JetStream server.")
 @click.option("--host", metavar="HOST", help="Address to listen on (default: 127.0.0.1).")
-@click.option("--port", type=int, metavar="PORT", help="First port; 0 selects a free one (default: 8080).")
-@click.option("--nodes", type=int, metavar="N", help="Number of nodes of the simulated cluster (default: 3).")
+@click.option(
+    "--port", type=int, metavar="PORT", help="First port to listen on, or 0 for any free port (default: 8080)."
+)
+@click.option("--nodes", type=int, metavar="N", help="Number of simulated nodes (default: 3).")
 @click.option(
     "--node",
     metavar="ID|all",
-    help="Node for clients that do not ask for one (default: node1, or the leader of a real cluster). all: one "
-    "port per node of the simulated cluster, with consecutive numbers.",
+    help="Node to serve if the client specifies none (default: node1, or the leader of a real cluster). "
+    "Use “all” to serve the simulated nodes on consecutive ports.",
 )
-@click.option("--seed", type=int, metavar="N", help="Random seed, for a reproducible cluster.")
-@click.option("--speed", type=float, metavar="X", help="Simulated seconds per second, 1 to 50 (default: 1).")
+@click.option("--seed", type=int, metavar="N", help="Random seed, for a reproducible simulation.")
+@click.option("--speed", type=float, metavar="X", help="Simulation speed multiplier, 1 to 50 (default: 1).")
 @click.option("--random-faults", is_flag=True, help="Inject random faults into the simulated cluster.")
 @click.option(
     "--allow-origin",
     multiple=True,
     metavar="ORIGIN",
-    help="Allow pages of this origin, in addition to loopback. Can be repeated.",
+    help="Allow browser requests from this origin, in addition to loopback. Can be repeated.",
 )
 @click.version_option(package_name=DISTRIBUTION, message="%(prog)s %(version)s")
 @click.pass_context
 def command(context: click.Context, /, **options: Any) -> None:
     """Run a recorder for real Raft clusters, or the demo server.
 
-    With --cluster, this is a recorder: it watches and records Helios or etcd clusters, sends alerts, and serves them to
-    Helios Desktop, browsers and Prometheus. Without it, this is the demo server, which serves a simulated Helios
-    cluster, and prints its addresses and accounts.
+    With --cluster, runs a recorder, which monitors and records Helios or etcd clusters, sends alerts, and serves
+    cluster data to Helios Desktop, browsers and Prometheus. Without --cluster, serves a simulated Helios cluster and
+    prints its addresses and demo accounts.
 
-    The options from --user to --allow-plain-text apply to the connection to each real cluster. `helios-gateway user`
-    manages the accounts.
+    The connection options (--user through --allow-plain-text) apply to every recorded cluster. Use
+    `helios-gateway user` to manage accounts.
     """
     os.umask(0o077)  # accounts and recordings are private
     given = {

@@ -72,13 +72,13 @@ _accounts_option = click.option(
     help="Account file (default: accounts.sqlite in the user's data directory, ~/.local/share/helios-gateway).",
 )
 _password_option = click.option(
-    "--password-file", type=_FILE, metavar="FILE", help="Read the password from this file instead of asking for it."
+    "--password-file", type=_FILE, metavar="FILE", help="Read the password from this file instead of prompting."
 )
 
 
 @click.group(cls=Group, no_args_is_help=False)
 def user() -> None:
-    """Manage the accounts that can log in to helios-gateway."""
+    """Manage helios-gateway user accounts."""
 
 
 @user.command("list", cls=_Command)
@@ -91,11 +91,11 @@ def list_accounts(accounts: Path) -> None:
 
 @user.command(cls=_Command)
 @_name_argument
-@click.option("--role", type=_ROLE, default="readonly", help="Role of the account (default: readonly).")
+@click.option("--role", type=_ROLE, default="readonly", help="Account role (default: readonly).")
 @_password_option
 @_accounts_option
 def add(name: str, role: str, password_file: Path | None, accounts: Path) -> None:
-    """Add an account. The first one disables the demo accounts permanently."""
+    """Add an account. Adding the first account permanently disables the demo accounts."""
     with _opened(accounts) as database:
         is_first = not database.exists()
         # Check this before asking for a password.
@@ -116,7 +116,7 @@ def add(name: str, role: str, password_file: Path | None, accounts: Path) -> Non
 @_password_option
 @_accounts_option
 def passwd(name: str, password_file: Path | None, accounts: Path) -> None:
-    """Change a password, and log the user out."""
+    """Change a password and log the user out."""
     with _opened(accounts) as database:
         if database.find(name) is None:
             raise click.ClickException(f"{accounts} has no account {name}: see `helios-gateway user list`")
@@ -129,7 +129,7 @@ def passwd(name: str, password_file: Path | None, accounts: Path) -> None:
 @click.argument("role", type=_ROLE)
 @_accounts_option
 def set_role(name: str, role: str, accounts: Path) -> None:
-    """Change the role of an account, and log the user out."""
+    """Change an account's role and log the user out."""
     with _opened(accounts) as database:
         database.set_role(name, AccountRole(role))
     print(f"{name} is now {_WITH_ARTICLE[AccountRole(role)]}, and must log in again")
@@ -139,7 +139,7 @@ def set_role(name: str, role: str, accounts: Path) -> None:
 @_name_argument
 @_accounts_option
 def disable(name: str, accounts: Path) -> None:
-    """Disable an account, and log the user out."""
+    """Disable an account and log the user out."""
     with _opened(accounts) as database:
         database.set_disabled(name, is_disabled=True)
     print(f"Disabled {name}, and logged the user out")
@@ -160,7 +160,7 @@ def enable(name: str, accounts: Path) -> None:
 @click.argument("address")
 @_accounts_option
 def allow(name: str, address: str, accounts: Path) -> None:
-    """Let a user log in from an IP address, however many wrong passwords others send."""
+    """Trust an IP address for a user. Failed logins from other addresses cannot lock the user out there."""
     try:
         address = str(ipaddress.ip_address(address))
     except ValueError:

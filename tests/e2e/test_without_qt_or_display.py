@@ -37,7 +37,7 @@ def test_cluster_without_qt_is_shown_in_the_terminal(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITHOUT_QT, "http://127.0.0.1:1", "--user", "ada"], {"DISPLAY": ":99"}, tmp_path)
     assert code == 2
     assert "no terminal to ask for" in err
-    assert "The window needs Qt" in err
+    assert "The GUI needs Qt" in err
 
 
 WITH_LIBRARIES = """
@@ -172,7 +172,7 @@ def test_tour_names_missing_library(tmp_path: Path) -> None:
     code, out, err = run(["-c", WITH_LIBRARIES, "libGL.so.1", *TOUR], {}, tmp_path)
 
     assert code == 0, err
-    assert "Screenshot: skipped. The window needs system libraries that are missing: libGL.so.1." in out
+    assert "Screenshot: skipped. The GUI needs system libraries that are missing: libGL.so.1." in out
     assert (tmp_path / "build/demo/timeline.csv").exists()
 
 

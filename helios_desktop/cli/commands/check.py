@@ -59,7 +59,7 @@ class CheckCommandOptions:
     metavar="S",
     type=time_options.seconds,
     default=f"{WATCH_S:g}",
-    help=f"Count the received messages for S seconds (default: {WATCH_S:g}).",
+    help=f"Count incoming messages for S seconds (default: {WATCH_S:g}).",
 )
 @shared.json_lines
 @click.option(
@@ -67,7 +67,7 @@ class CheckCommandOptions:
     "compares_data",
     is_flag=True,
     cls=shared.EtcdOption,
-    help="Also compare the data of all etcd members; each of them reads its whole database for that.",
+    help="Also compare data across etcd members. Each member reads its entire database.",
 )
 @cluster_argument
 async def command(*, source: ResolvedSource, watch_s: float, as_json: bool, compares_data: bool) -> int:

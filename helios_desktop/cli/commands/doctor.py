@@ -27,10 +27,10 @@ _DIAGNOSTIC_NAME_WIDTH: Final = max(len(diagnostic_name(step)) for step in Diagn
     "--send-test-alert",
     "sends_test_alert",
     is_flag=True,
-    help="Only send a test alert to the webhook and the command in the settings.",
+    help="Send a test alert to the configured webhook and command instead of running the checks.",
 )
 def command(*, as_json: bool, sends_test_alert: bool) -> int | Coroutine[Any, Any, int]:
-    """Check the libraries and the settings on this machine."""
+    """Check the local installation and settings for problems."""
     # Not async, because the Qt check runs its own event loop.
     if sends_test_alert:
         return send_test_alert(SettingsFile(), as_json=as_json, out=sys.stdout)

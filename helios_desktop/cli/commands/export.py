@@ -81,14 +81,14 @@ class ExportOptions:
 _PRINTED_AT_ONCE: Final = 1_000_000  # characters
 _FORMAT_NAMES: Final = FORMATS | {"jsonl": Format.EVENTS}
 _SOURCE_HELP: Final = (
-    "SOURCE is a recording, or the name or address of a cluster that the window has recorded. "
+    "SOURCE is a recording, or the name or address of a cluster with recorded history. "
     "For --user, TLS and --demo, see “helios-desktop --help”."
 )
 export_options: Final = shared.combined(
     [
-        shared.out("The file to write or replace; - for standard output.", allows_dash=True),
-        time_options.for_s("Connect, and record for S seconds, or a time like 30m."),
-        time_options.utc("Times in UTC instead of local time."),
+        shared.out("Output file (overwritten), or - for stdout.", allows_dash=True),
+        time_options.for_s("Record live for S seconds, or a duration like 30m."),
+        time_options.utc("Use UTC instead of local time."),
         shared.types,
         time_options.since_until,
         reanalyze_option,
@@ -133,7 +133,7 @@ def _choose_format(name: str | None, path: Path) -> Format:
     chosen = format_of(path, Format.EVENTS)
     if path.suffix and path.suffix.lower() != chosen.suffix:
         suffixes = names_text(list(dict.fromkeys(known.suffix for known in Format)), "or")
-        raise click.UsageError(f"“{path.suffix}” is not a format of the export: use {suffixes}, or add --format.")
+        raise click.UsageError(f"“{path.suffix}” is not a supported export format: use {suffixes}, or add --format.")
     return chosen
 
 
@@ -143,7 +143,7 @@ def _choose_format(name: str | None, path: Path) -> Format:
     "file_format",
     metavar="FORMAT",
     type=click.Choice(list(_FORMAT_NAMES)),
-    help="csv, md, json, jsonl (or events), log, or frames (raw messages). Default: by the file's suffix, else jsonl.",
+    help="csv, md, json, jsonl (or events), log, or frames (raw messages). Default: by file extension, else jsonl.",
 )
 @click.option(
     "--kind",
@@ -152,9 +152,9 @@ def _choose_format(name: str | None, path: Path) -> Format:
     metavar="KIND",
     type=click.Choice([*(kind.value for kind in RowKind), "all"]),
     callback=_read_kinds,
-    help=f"Can be repeated: {', '.join(RowKind)} or all. Default: all but periodic and steps.",
+    help=f"Row kinds (repeatable): {', '.join(RowKind)} or all. Default: all but periodic and steps.",
 )
-@click.option("--text", default="", callback=_check_filter, help="Only rows that the timeline's filter finds with it.")
+@click.option("--text", default="", callback=_check_filter, help="Export only rows matching this timeline filter.")
 @shared.periodic
 @export_options
 @partial(source_argument, explanation=_SOURCE_HELP)
@@ -166,7 +166,7 @@ async def command(*, source: ResolvedSource, file_format: str | None, bounds: Ti
       helios-desktop export prod --since 12h --out night.csv
       helios-desktop export run.helios --kind outages --format md --out -
       helios-desktop export node1:8080 --user admin --for 10m --out live.json
-    """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
+    """  # noqa: D301 - the backspace stops Click from rewrapping the examples
     chosen = _choose_format(file_format, values["path"])
     source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)

@@ -55,11 +55,13 @@ class FetchOptions:
     "--since",
     metavar="T",
     type=time_options.instant,
-    help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time ago like 6h (default: one "
-    "day before the end).",
+    help="Start time: a timestamp (2024-01-15T10:30:00+01:00), a time of day (10:30) or a duration ago (6h). "
+    "Default: one day before the end time.",
 )
-@click.option("--until", metavar="T", type=time_options.instant, help="End, written like --since (default: now).")
-@time_options.utc("Times of day are in UTC instead of local time.")
+@click.option(
+    "--until", metavar="T", type=time_options.instant, help="End time, same format as --since (default: now)."
+)
+@time_options.utc("Interpret times of day as UTC instead of local time.")
 @recorder_argument
 async def command(
     *,

@@ -49,19 +49,19 @@ class IncidentsOptions:
 
 @shared.command("incidents")
 @shared.json_lines
-@click.option("--follow", "follows", is_flag=True, help="Watch the live cluster until Ctrl-C.")
-@time_options.for_s("Watch the live cluster for S seconds, or a time like 30m or 1h30m.")
+@click.option("--follow", "follows", is_flag=True, help="Stream live incidents until Ctrl-C.")
+@time_options.for_s("Stream live incidents for S seconds, or a duration like 30m or 1h30m.")
 @time_options.since_until
 @reanalyze_option
 @source_argument
 async def command(
     *, source: ResolvedSource, as_json: bool, follows: bool, for_s: float | None, bounds: TimeRange, reanalyzes: bool
 ) -> int:
-    """Print the incidents of a cluster or a recording.
+    """List incidents from a cluster or a recording.
 
-    Each has one line. If its faults followed each other, each later one has a line that begins with "then".
-    For a cluster, it prints the recorded history and exits. Use --follow to watch for new incidents instead;
-    --for and --demo imply it.
+    Prints one line per incident, plus a line starting with "then" for each subsequent fault in that incident.
+    For a cluster, prints the recorded history and exits. Use --follow to stream new incidents instead;
+    --for and --demo imply --follow.
     """
     if not follows:
         live_hint = "to watch for new incidents, use --follow"

@@ -47,11 +47,11 @@ class RecordOptions:
 
 @shared.command("record")
 @shared.new_recording
-@time_options.for_s("Stop after S seconds, or a time like 30m or 1h30m.")
+@time_options.for_s("Stop after S seconds, or a duration like 30m or 1h30m.")
 @shared.notify
 @cluster_argument
 async def command(*, source: ResolvedSource, path: Path, overwrites: bool, for_s: float | None, notifies: bool) -> int:
-    """Record a cluster to a file, until Ctrl-C or SIGTERM."""
+    """Record a cluster to a file until Ctrl-C or SIGTERM."""
     async with open_cluster(source, notifies=notifies) as cluster:
         return await record(cluster, RecordOptions(path, for_s, overwrites), sys.stderr)
 

@@ -28,7 +28,7 @@ from helios_desktop.core.system.threads import Progress
 @export_options
 @source_argument
 async def command(*, source: ResolvedSource, bounds: TimeRange, **values: Any) -> int:
-    """Save an incident report of a recording or a cluster as HTML."""
+    """Generate an HTML incident report from a recording or a cluster."""
     source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
     async with open_source(source, options) as opened:

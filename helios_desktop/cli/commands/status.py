@@ -38,7 +38,7 @@ _EXIT_CODES: Final = {
     "wait_s",
     metavar="SECONDS",
     type=time_options.seconds,
-    help="Wait up to this long until the cluster is healthy, every address has reported, and no node lags.",
+    help="Wait up to SECONDS until the cluster is healthy, every address has reported, and no node lags.",
 )
 @cluster_argument
 async def command(*, source: ResolvedSource, as_json: bool, wait_s: float | None) -> int:
@@ -49,7 +49,7 @@ async def command(*, source: ResolvedSource, as_json: bool, wait_s: float | None
       helios-desktop status prod
       helios-desktop status prod --json
       helios-desktop status prod --wait 120    between the steps of a rolling restart
-    """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
+    """  # noqa: D301 - the backspace stops Click from rewrapping the examples
     async with open_cluster(source) as cluster:
         return await print_status(cluster.make_monitor(None), wait_s, as_json=as_json, out=sys.stdout, err=sys.stderr)
 

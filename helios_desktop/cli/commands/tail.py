@@ -55,24 +55,22 @@ class TailOptions:
 
 @shared.command("tail")
 @shared.json_lines
-@click.option(
-    "--raw", "is_raw", is_flag=True, help="Print only the received messages, unchanged, including periodic ones."
-)
+@click.option("--raw", "is_raw", is_flag=True, help="Print raw messages as received, including periodic messages.")
 @shared.types
 @click.option(
     "--node",
     "node_names",
     metavar="NODES",
     type=shared.names("node1"),
-    help="Only events about these nodes, separated by commas.",
+    help="Show only events for these nodes (comma-separated).",
 )
 @click.option(
     "--severity",
     type=click.Choice([severity.name.lower() for severity in Severity]),
-    help="Only events of this severity and above.",
+    help="Show only events of this severity or higher.",
 )
 @shared.periodic
-@time_options.for_s("Exit after S seconds, or a time like 30m or 1h30m.")
+@time_options.for_s("Exit after S seconds, or a duration like 30m or 1h30m.")
 @shared.notify
 @time_options.since_until
 @source_argument
@@ -89,9 +87,9 @@ async def command(
     notifies: bool,
     bounds: TimeRange,
 ) -> int:
-    """Print the events of a cluster or a recording, one line per event.
+    """Print events from a cluster or a recording, one per line.
 
-    The sign ƒ marks an event that no server sent: it was inferred from their reports.
+    Events marked ƒ were inferred from the servers' reports rather than sent by a server.
     """
     if as_json and is_raw:
         raise click.UsageError("use either --json or --raw, not both.")

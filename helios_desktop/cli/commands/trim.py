@@ -41,18 +41,18 @@ class TrimOptions:
     "last_ns",
     metavar="SPAN",
     type=time_options.span_ns,
-    help="Keep only the end: seconds, or a time like 30m or 1h30m.",
+    help="Keep only the last SPAN: seconds, or a duration like 30m or 1h30m.",
 )
-@time_options.utc("Times of day are in UTC instead of local time.")
+@time_options.utc("Interpret times of day as UTC instead of local time.")
 @recording_argument
 async def command(*, bounds: TimeRange, last_ns: int | None, **values: Any) -> int:
-    """Save part of a recording as a new recording."""
+    """Copy a time range from a recording to a new file."""
     if last_ns is not None:
         if not bounds.is_open:
             raise click.UsageError("use either --last, or --since and --until, not both.")
         bounds = TimeRange(since=BeforeEnd(last_ns))
     if bounds.is_open:
-        raise click.UsageError("no part given: use --last, or --since and --until.")
+        raise click.UsageError("no time range given: use --last, or --since and --until.")
     options = TrimOptions(bounds=bounds, **values)
     return await trim(options, now_ns=make_clock()(), err=sys.stderr)
 

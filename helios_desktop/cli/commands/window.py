@@ -51,12 +51,12 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
 
 
 @shared.command("window")
-@click.option("--theme", type=click.Choice(["dark", "light"]), help="Colours of the window.")
-@click.option("--screenshot", metavar="FILE", type=shared.FILE, help="Save a picture of the window (.png) and exit.")
+@click.option("--theme", type=click.Choice(["dark", "light"]), help="Colour theme.")
+@click.option("--screenshot", metavar="FILE", type=shared.FILE, help="Save a PNG screenshot and exit.")
 @click.option(
-    "--after", "after_s", metavar="S", type=time_options.seconds, help="Seconds until the screenshot (default: 5)."
+    "--after", "after_s", metavar="S", type=time_options.seconds, help="Screenshot delay in seconds (default: 5)."
 )
-@click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800).")
+@click.option("--size", metavar="WxH", type=_size, help="Screenshot size (default: 1280x800).")
 @reanalyze_option
 @click.option("--or-terminal", is_flag=True, hidden=True)  # for `make demo`
 @click.option(
@@ -80,16 +80,16 @@ def command(
 ) -> int | Coroutine[Any, Any, int]:
     """Monitor a Helios cluster: status panels, latency graphs and an event timeline.
 
-    It opens a window, or prints an overview if there is no display. It also shows recordings and etcd.
+    Launches the GUI, or prints a text overview if there is no display. Also supports recordings and etcd clusters.
 
     \b
     Examples:
-      helios-desktop                              what was open last
-      helios-desktop --demo                       a simulated cluster
-      helios-desktop node1:8080 --user admin      a Helios gateway
-      helios-desktop export prod --out night.csv  what the window recorded
-      helios-desktop etcd://10.0.0.1:2379         a live etcd
-    """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
+      helios-desktop                              reopen the last session
+      helios-desktop --demo                       try a simulated cluster
+      helios-desktop node1:8080 --user admin      connect to a Helios gateway
+      helios-desktop export prod --out night.csv  export recorded history
+      helios-desktop etcd://10.0.0.1:2379         connect to etcd
+    """  # noqa: D301 - the backspace stops Click from rewrapping the examples
     # Returns the GUI's exit code, or a coroutine for the terminal fallback.
     if screenshot is None and (after_s is not None or size is not None):
         raise click.UsageError("--after and --size work only with --screenshot FILE.")
@@ -207,15 +207,15 @@ def _qt_package_problem() -> str:
     if find_spec("PySide6") is not None:
         return ""
     if getattr(sys, "frozen", False):
-        return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
-    return f"The window needs Qt, which is not installed. {HOW_TO_GET_QT}"
+        return f"This build has no GUI. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
+    return f"The GUI needs Qt, which is not installed. {HOW_TO_GET_QT}"
 
 
 def _qt_library_problem() -> str:
     missing = missing_libraries()
     if not missing:
         return ""
-    message = f"The window needs system libraries that are missing: {', '.join(missing)}."
+    message = f"The GUI needs system libraries that are missing: {', '.join(missing)}."
     return f"{message} To install them: {install_command(missing.values())}"
 
 

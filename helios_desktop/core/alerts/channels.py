@@ -268,7 +268,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
         url = URL(webhook)
         address = Address("https" if url.scheme == "https" else "http", url.host or "", url.port or 80)
     except ValueError:
-        raise DeliveryError("The URL of the webhook is invalid.", "Copy it again.") from None
+        raise DeliveryError("The webhook URL is invalid.", "Copy it again.") from None
 
     body = msgspec.json.encode(record)
     proxy = None

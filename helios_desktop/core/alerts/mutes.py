@@ -105,7 +105,7 @@ class Mutes:
                 mutes = change(_read(self._path))
                 write_atomically(self._path, msgspec.json.encode(mutes))
         except OSError as error:
-            self.problem = f"The change of the mute lasts only until you quit: cannot write {self._path}: {error}"
+            self.problem = f"This mute change lasts only until you quit: cannot write {self._path}: {error}"
             _log.error("%s", self.problem)
 
 

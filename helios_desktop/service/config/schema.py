@@ -27,7 +27,7 @@ class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     node: Annotated[
         str,
         setting_info(
-            "Node for clients that do not ask for one",
+            "Node to serve if the client specifies none",
             "By default node1, or the leader of a real cluster. With “all”, each simulated node has its own port.",
         ),
     ] = ""
@@ -39,7 +39,7 @@ class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
         ),
     ] = False
     allowed_origins: Annotated[
-        tuple[str, ...], setting_info("Origins whose pages can send requests, besides loopback", is_reloadable=True)
+        tuple[str, ...], setting_info("Allowed browser origins, in addition to loopback", is_reloadable=True)
     ] = ()
     allowed_hosts: Annotated[
         tuple[str, ...], setting_info("Host names of this server, besides localhost", is_reloadable=True)
@@ -47,9 +47,7 @@ class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     drain_s: Annotated[
         float,
         Meta(gt=0, le=3600),
-        setting_info(
-            "How long clients can take to disconnect when the server stops", unit="seconds", is_reloadable=True
-        ),
+        setting_info("Grace period for clients to disconnect at shutdown", unit="seconds", is_reloadable=True),
     ] = 5.0
 
 
@@ -65,25 +63,27 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     nats: Annotated[
         str,
         setting_info(
-            "Address of NATS JetStream",
-            "Such as nats://10.0.0.1:4222. Recorders that use it divide the clusters.",
+            "NATS JetStream address",
+            "For example, nats://10.0.0.1:4222. Clusters are distributed among the connected recorders.",
         ),
     ] = ""
     status_period_s: Annotated[
         Annotated[int, Meta(ge=1, le=2)] | None,
         setting_info(
-            "How often the status of each etcd member is read",
-            f"Its metrics are read half as often. By default 1. Overload extends it, up to {MAX_SLOWDOWN}.",
+            "Status polling interval for etcd members",
+            f"Defaults to 1, and increases up to {MAX_SLOWDOWN} under overload. Metrics are polled half as often.",
             unit="seconds",
             example="2",
         ),
     ] = None
-    nodes: Annotated[int, Meta(ge=1, le=MAX_NODES), setting_info("Number of nodes of the simulated cluster")] = 3
+    nodes: Annotated[int, Meta(ge=1, le=MAX_NODES), setting_info("Number of simulated nodes")] = 3
     seed: Annotated[
         int | None,
-        setting_info("Random seed, for a reproducible cluster", "By default, a new one at each start.", example="1"),
+        setting_info(
+            "Random seed, for a reproducible simulation", "Defaults to a new seed on each start.", example="1"
+        ),
     ] = None
-    speed: Annotated[float, Meta(ge=1, le=50), setting_info("Simulated seconds per second")] = 1.0
+    speed: Annotated[float, Meta(ge=1, le=50), setting_info("Simulation speed multiplier")] = 1.0
     random_faults: Annotated[bool, setting_info("Inject random faults into the simulated cluster")] = False
 
 
@@ -93,7 +93,9 @@ class AccountSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     file: Annotated[
         str,
         setting_info(
-            "Account file of `helios-gateway user`", "If empty, the one in the user's data directory.", is_path=True
+            "Account file managed by `helios-gateway user`",
+            "Defaults to a file in the user's data directory.",
+            is_path=True,
         ),
     ] = ""
 
@@ -102,13 +104,14 @@ class AccessSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     """The [access] section."""
 
     readonly_may_watch: Annotated[
-        bool, setting_info("The roles user and readonly can open the WebSocket and read /admin", is_reloadable=True)
+        bool,
+        setting_info("Allow the user and readonly roles to open the WebSocket and read /admin", is_reloadable=True),
     ] = False
     metrics_token_file: Annotated[
         str,
         setting_info(
-            "File with a fixed token that opens only /metrics",
-            "If empty, systemd's credential metrics-token is used, if there is one.",
+            "File containing a static token that grants access to /metrics only",
+            "Defaults to the systemd credential metrics-token, if present.",
             is_path=True,
             is_reloadable=True,
         ),
@@ -132,16 +135,18 @@ class TlsSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
 class LogSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The [log] section."""
 
-    level: Annotated[LogLevel, setting_info("Level", "“info” has one line per request.", is_reloadable=True)] = (
+    level: Annotated[LogLevel, setting_info("Level", "“info” logs one line per request.", is_reloadable=True)] = (
         "warning"
     )
-    format: Annotated[LogFormat, setting_info("Format", "“json” has one object per line.", is_reloadable=True)] = "text"
+    format: Annotated[LogFormat, setting_info("Format", "“json” writes one object per line.", is_reloadable=True)] = (
+        "text"
+    )
 
 
 class WebSocketSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The [websocket] section."""
 
-    deflate: Annotated[bool, setting_info("Has no effect any more: messages are not compressed")] = False
+    deflate: Annotated[bool, setting_info("Deprecated and ignored: messages are not compressed")] = False
 
 
 class Config(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -158,12 +163,12 @@ class Config(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
         Limits,
         setting_info(
             "Limits",
-            "Periods and limits. Keys that end in _s are in seconds, and those that end in _per_s per second. "
-            "The defaults for connections and sockets follow from the limit of open files.",
+            "Intervals and limits. Keys ending in _s are in seconds, and keys ending in _per_s are rates per second. "
+            "The default connection and socket limits are derived from the open file limit.",
         ),
     ] = field(default_factory=Limits)
     tls: Annotated[
-        TlsSettings, setting_info("TLS", "Changed files are loaded automatically. Without them, HTTP is unencrypted.")
+        TlsSettings, setting_info("TLS", "The files are reloaded on change. Without them, traffic is unencrypted.")
     ] = TlsSettings()
-    log: Annotated[LogSettings, setting_info("Log", "The log on standard error.")] = LogSettings()
+    log: Annotated[LogSettings, setting_info("Log", "Logs are written to standard error.")] = LogSettings()
     websocket: WebSocketSettings = WebSocketSettings()

@@ -27,7 +27,7 @@ DESCRIPTIONS: Final = {
     "helios_cluster_has_leader": "1 if the cluster has a leader",
     "helios_cluster_term": "The term of the leader",
     "helios_cluster_failure_tolerance": "How many more members can fail before writes stop",
-    "helios_cluster_open_incidents": "Open incidents, by the cause and severity of each fault that lasts",
+    "helios_cluster_open_incidents": "Open incidents, by the cause and severity of each ongoing fault",
     "helios_member_role": "1 for the current role of the member",
     "helios_member_reachability": "1 for the current reachability of the member, according to its peers",
 }

@@ -31,7 +31,7 @@ _RELAPSE_S: Final = 60.0
 """Time after lowering the throttle during which renewed lag quadruples the backoff before the next attempt."""
 _ADVICE: Final = "Give it a core of its own, or divide the clusters among more recorders."
 SLOWED: Final = (
-    f"The recorder is overloaded, so it polls calm etcd clusters less often, down to every {MAX_SLOWDOWN} s, "
+    f"The recorder is overloaded, so it polls stable etcd clusters less often, down to every {MAX_SLOWDOWN} s, "
     f"and detects faults later. {_ADVICE}"
 )
 OVERLOADED: Final = f"The recorder cannot keep up even with fewer polls, so it can miss faults. {_ADVICE}"

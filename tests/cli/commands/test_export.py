@@ -209,7 +209,7 @@ async def test_json_is_one_document_with_the_rows_of_jsonl(recording: Path, tmp_
 
 
 async def test_unknown_suffix_is_an_error_that_names_the_formats(recording: Path, tmp_path: Path) -> None:
-    with pytest.raises(click.UsageError, match=r"“\.xlsx” is not a format of the export: use .*\.csv"):
+    with pytest.raises(click.UsageError, match=r"“\.xlsx” is not a supported export format: use .*\.csv"):
         await command_line.run(["export", str(recording), "--out", str(tmp_path / "x.xlsx")])
 
 

@@ -47,14 +47,14 @@ async def find_access(servers: str, secrets: Secrets) -> NatsConfig:
     for text in servers.split(","):
         # Avoid `urlsplit`, which misparses a password containing a slash as a port and path.
         if ":" in text.split("://", 1)[-1].rpartition("@")[0]:
-            raise ValueError("the address of NATS contains a password: store it as the credential nats.password")
+            raise ValueError("the NATS address contains a password: store it as the credential nats.password")
         try:
             url = urlsplit(text if "://" in text else f"nats://{text}")
             is_valid = url.scheme in {"nats", "tls"} and bool(url.hostname) and url.port != 0
         except ValueError:
             is_valid = False
         if not is_valid:
-            raise ValueError(f"{text} is not an address of NATS, such as nats://10.0.0.1:4222")
+            raise ValueError(f"{text} is not a NATS address, such as nats://10.0.0.1:4222")
         user = user or url.username or ""
         urls.append(f"{url.scheme}://{url.netloc.rpartition('@')[2]}")
     password = await secrets.get("nats", "password") if user else None

@@ -34,7 +34,7 @@ async def test_address_with_a_password_is_refused(secrets: Secrets, password: st
 
 @pytest.mark.parametrize("address", ["nats://a:99999", "nats://a:port", "nats://[::1", "http://a"])
 async def test_invalid_address_is_refused_at_the_start(secrets: Secrets, address: str) -> None:
-    with pytest.raises(ValueError, match="is not an address of NATS"):
+    with pytest.raises(ValueError, match="is not a NATS address"):
         await find_access(address, secrets)
 
 
