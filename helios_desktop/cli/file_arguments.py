@@ -22,7 +22,7 @@ reanalyze_option: Final = click.option(
     "--reanalyze",
     "reanalyzes",
     is_flag=True,
-    help="Judge a copy of a recording by this version's rules.",
+    help="Reanalyze a copy of the recording with current rules.",
 )
 
 
@@ -45,7 +45,7 @@ def recording_argument(callback: Callback) -> Callback:
         history = None if is_file else history_of(files[0])
         return await callback(recording=history or path, **values)
 
-    explanation = "CLUSTER is the name or address of a cluster whose history the app has recorded."
+    explanation = "CLUSTER is the name or address of a cluster with recorded history."
     with_recording.__doc__ = f"{inspect.getdoc(callback) or ''}\n\n{explanation}"
     return click.argument(
         "files", metavar="RECORDING | CLUSTER", nargs=-1, required=True, type=click.Path(readable=False)
@@ -54,11 +54,11 @@ def recording_argument(callback: Callback) -> Callback:
 
 @asynccontextmanager
 async def judged_recording(path: Path, *, reanalyzes: bool) -> AsyncIterator[Path]:
-    """Yield the recording, or for `--reanalyze` a temporary copy with new events. Raises `CommandError`."""
+    """Yield the recording's path, or a temporary reanalyzed copy for `--reanalyze`. Raises `CommandError`."""
     from helios_desktop.core.recordings import loader, saving  # noqa: PLC0415 - numpy would delay --help
 
     if not reanalyzes:
-        with suppress(RecordingError), opened(path) as reader:  # the command says why it cannot be read
+        with suppress(RecordingError), opened(path) as reader:  # the command reports read errors later
             if remark := loader.version_remark(reader):
                 print_message(sys.stderr, remark)
         yield path

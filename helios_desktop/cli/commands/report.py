@@ -1,4 +1,4 @@
-"""`helios-desktop report`: saves an incident report of a recording or a live cluster."""
+"""`helios-desktop report`: generate an HTML incident report from a recording or a live cluster."""
 
 import sys
 from functools import partial
@@ -28,7 +28,7 @@ from helios_desktop.core.system.threads import Progress
 @export_options
 @source_argument
 async def command(*, source: ResolvedSource, bounds: TimeRange, **values: Any) -> int:
-    """Save an incident report of a recording or a cluster as HTML."""
+    """Generate an HTML incident report from a recording or a cluster."""
     source, bounds = source.with_history(bounds, values["for_s"], values["zone"])
     options = ExportOptions(bounds=bounds, **values)
     async with open_source(source, options) as opened:
@@ -36,7 +36,7 @@ async def command(*, source: ResolvedSource, bounds: TimeRange, **values: Any) -
 
 
 async def report(source: Path | LiveCluster, options: ExportOptions, *, err: TextIO) -> int:
-    """Save the incident report of `source`, and return the exit code. Raises `CommandError`."""
+    """Write an incident report for `source` and return the exit code. Raises `CommandError`."""
 
     def write(part: ExportedPart, target: Path, progress: Progress) -> None:
         times = resolve_range(part.path, part.bounds, options.zone)

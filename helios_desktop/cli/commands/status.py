@@ -21,7 +21,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped_line
 
 TIMEOUT_S: Final = 20.0
-"""Time limit without `--wait`. It lets a connection attempt time out, and the health rules confirm the fault."""
+"""Time limit without `--wait`. Long enough for a connection attempt to time out and the rules to confirm the fault."""
 
 _EXIT_CODES: Final = {
     Health.HEALTHY: ExitCode.SUCCESS,
@@ -38,7 +38,7 @@ _EXIT_CODES: Final = {
     "wait_s",
     metavar="SECONDS",
     type=time_options.seconds,
-    help="Wait up to this long until the cluster is healthy, every address has reported, and no node lags.",
+    help="Wait up to SECONDS until the cluster is healthy, every address has reported, and no node lags.",
 )
 @cluster_argument
 async def command(*, source: ResolvedSource, as_json: bool, wait_s: float | None) -> int:
@@ -49,7 +49,7 @@ async def command(*, source: ResolvedSource, as_json: bool, wait_s: float | None
       helios-desktop status prod
       helios-desktop status prod --json
       helios-desktop status prod --wait 120    between the steps of a rolling restart
-    """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
+    """  # noqa: D301 - the backspace stops Click from rewrapping the examples
     async with open_cluster(source) as cluster:
         return await print_status(cluster.make_monitor(None), wait_s, as_json=as_json, out=sys.stdout, err=sys.stderr)
 
@@ -59,7 +59,7 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
 
     Args:
         monitor: A monitor that has not been started.
-        wait_s: How long to wait for the cluster to be ready; None to report its current health.
+        wait_s: Maximum time to wait for the cluster to be ready, or None to report its current health.
         as_json: Whether to print a JSON object instead of text.
         out: The stream for the result.
         err: The stream for messages.

@@ -1,4 +1,4 @@
-"""`helios-desktop trim`: saves a part of a recording."""
+"""`helios-desktop trim`: copy a time range from a recording to a new file."""
 
 import sys
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ from helios_desktop.core.system.threads import Progress
 
 @dataclass(frozen=True)
 class TrimOptions:
-    """Options of `trim`: save `bounds` of `recording` in `path`."""
+    """Options for `trim`. `recording` is the input file and `path` is the output file."""
 
     recording: Path
     path: Path
@@ -41,24 +41,24 @@ class TrimOptions:
     "last_ns",
     metavar="SPAN",
     type=time_options.span_ns,
-    help="Keep only the end: seconds, or a time like 30m or 1h30m.",
+    help="Keep only the last SPAN: seconds, or a duration like 30m or 1h30m.",
 )
-@time_options.utc("Times of day are in UTC instead of local time.")
+@time_options.utc("Interpret times of day as UTC instead of local time.")
 @recording_argument
 async def command(*, bounds: TimeRange, last_ns: int | None, **values: Any) -> int:
-    """Save part of a recording as a new recording."""
+    """Copy a time range from a recording to a new file."""
     if last_ns is not None:
         if not bounds.is_open:
             raise click.UsageError("use either --last, or --since and --until, not both.")
         bounds = TimeRange(since=BeforeEnd(last_ns))
     if bounds.is_open:
-        raise click.UsageError("no part given: use --last, or --since and --until.")
+        raise click.UsageError("no time range given: use --last, or --since and --until.")
     options = TrimOptions(bounds=bounds, **values)
     return await trim(options, now_ns=make_clock()(), err=sys.stderr)
 
 
 async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
-    """Save part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
+    """Copy the selected time range to a new recording and return the exit code. Raises `CommandError`."""
     path = options.recording
     check_new_file(options.path, overwrites=options.overwrites)
 

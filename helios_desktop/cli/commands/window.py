@@ -1,4 +1,4 @@
-"""`helios-desktop [SOURCE]`: opens the window, or shows the cluster in the terminal if there can be no window."""
+"""`helios-desktop [SOURCE]`: launch the GUI, falling back to terminal output if it is unavailable."""
 
 import difflib
 import gc
@@ -51,12 +51,12 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
 
 
 @shared.command("window")
-@click.option("--theme", type=click.Choice(["dark", "light"]), help="Colours of the window.")
-@click.option("--screenshot", metavar="FILE", type=shared.FILE, help="Save a picture of the window (.png) and exit.")
+@click.option("--theme", type=click.Choice(["dark", "light"]), help="Colour theme.")
+@click.option("--screenshot", metavar="FILE", type=shared.FILE, help="Save a PNG screenshot and exit.")
 @click.option(
-    "--after", "after_s", metavar="S", type=time_options.seconds, help="Seconds until the screenshot (default: 5)."
+    "--after", "after_s", metavar="S", type=time_options.seconds, help="Screenshot delay in seconds (default: 5)."
 )
-@click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800).")
+@click.option("--size", metavar="WxH", type=_size, help="Screenshot size (default: 1280x800).")
 @reanalyze_option
 @click.option("--or-terminal", is_flag=True, hidden=True)  # for `make demo`
 @click.option(
@@ -80,24 +80,24 @@ def command(
 ) -> int | Coroutine[Any, Any, int]:
     """Monitor a Helios cluster: status panels, latency graphs and an event timeline.
 
-    It opens a window, or prints an overview if there is no display. It also shows recordings and etcd.
+    Launches the GUI, or prints a text overview if there is no display. Also supports recordings and etcd clusters.
 
     \b
     Examples:
-      helios-desktop                              what was open last
-      helios-desktop --demo                       a simulated cluster
-      helios-desktop node1:8080 --user admin      a Helios gateway
-      helios-desktop export prod --out night.csv  what the window recorded
-      helios-desktop etcd://10.0.0.1:2379         a live etcd
-    """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
-    # It returns the exit code of the window, or the coroutine that shows `source` in the terminal instead.
+      helios-desktop                              reopen the last session
+      helios-desktop --demo                       try a simulated cluster
+      helios-desktop node1:8080 --user admin      connect to a Helios gateway
+      helios-desktop export prod --out night.csv  export recorded history
+      helios-desktop etcd://10.0.0.1:2379         connect to etcd
+    """  # noqa: D301 - the backspace stops Click from rewrapping the examples
+    # Returns the GUI's exit code, or a coroutine for the terminal fallback.
     if screenshot is None and (after_s is not None or size is not None):
         raise click.UsageError("--after and --size work only with --screenshot FILE.")
     if screenshot is not None and not source.is_given:
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
     source.check_reanalyze(reanalyzes=reanalyzes)
 
-    # The other commands print what happens from now on, and need no past.
+    # Only this command seeds the demo with history; the others print live events only.
     source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
 
     is_offscreen = screenshot is not None
@@ -110,7 +110,7 @@ def command(
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
 
     can_use_terminal = source.is_given and not is_offscreen
-    # The package for servers never has Qt, even with `ssh -X`.
+    # The headless build has no Qt, even if `ssh -X` provides a display.
     if can_use_terminal and getattr(sys, "frozen", False) and find_spec("PySide6") is None:
         return _show_in_terminal(source)
     if problem := _why_no_window():
@@ -121,9 +121,9 @@ def command(
         click.echo(f"{PROGRAM}: {problem}", err=True)
         return _show_in_terminal(source)
 
-    from helios_desktop.qt.app import startup  # noqa: PLC0415 - Qt can be missing, and takes a while to load
-    from helios_desktop.qt.app.screenshot import Screenshot, ScreenshotError  # noqa: PLC0415 - the same
-    from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
+    from helios_desktop.qt.app import startup  # noqa: PLC0415 - Qt is optional and slow to import
+    from helios_desktop.qt.app.screenshot import Screenshot, ScreenshotError  # noqa: PLC0415 - as above
+    from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - as above
 
     request = OpenRequest(
         source=source.cluster,
@@ -141,9 +141,9 @@ def command(
 
 
 def command_like(word: str, commands: Iterable[str]) -> str:
-    """Return the command that is spelled like `word`, or "" if there is none."""
+    """Return the command name that most closely matches `word`, or "" if none is similar."""
     if word in SOURCES:
-        return ""  # `etcd` is spelled like `fetch`
+        return ""  # do not suggest `fetch` for `etcd`
     matches = difflib.get_close_matches(word, commands, n=1)
     return matches[0] if matches else ""
 
@@ -176,7 +176,7 @@ async def _show_in_terminal(source: ResolvedSource) -> int:
     line = ProgressLine(sys.stderr)
     line.show(f"{PROGRAM}: starting")  # on a busy machine, the imports take seconds
     from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
-    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
+    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - as above
 
     line.clear()
 
@@ -196,31 +196,34 @@ async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
 
 
 def load_window() -> None:
-    """Import Qt and the modules of the window. Raises `ImportError`."""
+    """Import Qt and the GUI modules. Raises `ImportError`."""
     load_qt()
-    import helios_desktop.qt.app.startup  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
+    import helios_desktop.qt.app.startup  # noqa: F401, PLC0415 - Qt is optional and slow to import
 
-    gc.freeze()  # the modules stay until the end, so no collection has to look at them
+    gc.freeze()  # modules live until exit, so exclude them from garbage collection
 
 
 def _qt_package_problem() -> str:
     if find_spec("PySide6") is not None:
         return ""
     if getattr(sys, "frozen", False):
-        return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
-    return f"The window needs Qt, which is not installed. {HOW_TO_GET_QT}"
+        return f"This build has no GUI. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
+    return f"The GUI needs Qt, which is not installed. {HOW_TO_GET_QT}"
 
 
 def _qt_library_problem() -> str:
     missing = missing_libraries()
     if not missing:
         return ""
-    message = f"The window needs system libraries that are missing: {', '.join(missing)}."
+    message = f"The GUI needs system libraries that are missing: {', '.join(missing)}."
     return f"{message} To install them: {install_command(missing.values())}"
 
 
 def _why_no_window() -> str:
-    """Return why no window can be opened, and what helps; "" if one can. Qt would abort, or not name the cause."""
+    """Return an error message with a suggested fix if the GUI cannot start, or "" if it can.
+
+    Qt itself would abort, or fail without reporting the cause.
+    """
     if problem := _qt_package_problem() or _qt_library_problem():
         return problem
     if problem := display_problem():
