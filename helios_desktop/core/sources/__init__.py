@@ -1,4 +1,5 @@
-"""Where observations come from: `helios/`, and `net/`, which it shares with the sources of plugins.
+"""Protocol clients ("sources") that connect to a cluster and produce observations.
 
-`source.py` says what a source provides, and `registry.py` lists all sources.
+`helios/` is the built-in source, and `net/` contains the networking code shared with plugins. `source.py` defines the
+source interface, and `registry.py` lists the available sources.
 """

@@ -1,4 +1,4 @@
-"""Parses the addresses of all sources: as users type them, from saved clusters, and from `helios://` links."""
+"""Parse server addresses from user input, saved clusters and `helios://` links."""
 
 import ipaddress
 import re
@@ -19,28 +19,27 @@ _SECRET_KEY: Final = re.compile(r"(?:^|[?&;#])(?:access_)?(?:token|password|pass
 _SEPARATORS: Final = re.compile(r"[\s,]+")
 
 _ZONED: Final = re.compile(r"([0-9a-f:.]+%[\w.-]+)(:\d+)?", re.IGNORECASE | re.ASCII)
-"""This matches an IPv6 address with a zone and an optional port: `fe80::1%eth0:8080`."""
+"""Pattern for an IPv6 address with a zone and an optional port, such as `fe80::1%eth0:8080`."""
 
 _LINK_SCHEME: Final = "helios:"
 
 _LINK: Final = re.compile(r"helios://([a-z0-9.-]{1,253}|\[[0-9a-f:.]{2,45}\]):(\d{1,5})/?", re.ASCII | re.IGNORECASE)
-"""A link can have only ASCII letters, because others can imitate a host name that the user knows."""
+"""Pattern for `helios://` links. Restricted to ASCII to prevent homograph attacks."""
 
 
 class LinkError(ValueError):
-    """The link is invalid. The message is a sentence for the user and repeats nothing from the link."""
+    """Raised for an invalid link. The message is user-facing and never quotes the link."""
 
 
 def parse_address(text: str) -> Address:
     """Parse `http://host`, `wss://host:8443/prefix`, `host:8080`, `[::1]:8080`, `::1` or `[fe80::1%eth0]:8080`.
 
-    Without a scheme, this machine is contacted over http and any other over https. Quotes around the address and the
-    paths of the gateway's own API are removed. The source of a plugin is recognized by its schemes or its
-    `Source.ports`. On those ports, a Helios gateway needs `ws://` or `wss://`.
+    The scheme defaults to http for loopback addresses and to https otherwise. Surrounding quotes and known API paths
+    are stripped. Plugin sources are detected by scheme or by port (`Source.ports`), so a Helios gateway on one of those
+    ports needs an explicit `ws://` or `wss://`.
 
     Raises:
-        AddressError: The text is not an address, or contains a password, a token or, except in `ssh://user@host`, a
-            username.
+        AddressError: The address is invalid or contains credentials. A username is only allowed in `ssh://user@host`.
     """
     text = text.strip(" \t\r\n\"'<>\ufeff")
     if not text:
@@ -79,9 +78,9 @@ def parse_address(text: str) -> Address:
 
 
 def parse_server_name(text: str) -> str:
-    """Return the TLS server name for a typed host name, address or URL: the host, without an IPv6 zone.
+    """Extract the TLS server name (the host without its IPv6 zone) from a host name, address or URL.
 
-    Blank text returns "".
+    Returns an empty string for blank input.
 
     Raises:
         AddressError: The text is not a valid address.
@@ -90,27 +89,27 @@ def parse_server_name(text: str) -> str:
 
 
 def split_addresses(text: str) -> tuple[str, ...]:
-    """Split a text at commas, spaces and line ends. The parts are not checked."""
+    """Split an address list on commas and whitespace, without validating the entries."""
     return tuple(part for part in _SEPARATORS.split(text) if part)
 
 
 def parse_addresses(text: str) -> tuple[Address, ...]:
-    """Parse the addresses of a cluster's servers, and return them in the same order.
+    """Parse a list of server addresses, preserving their order.
 
     Args:
         text: One or more addresses for `parse_address`, separated by commas or whitespace. In
-            `ssh://admin@one:2222,two`, the scheme, the user and the port also apply to a host without its own.
+            `ssh://admin@one:2222,two`, later hosts inherit the scheme, user and port by default.
 
     Raises:
         AddressError: The text is empty, or an address is invalid or a duplicate. If there are several addresses, the
-            message has the number of the first bad one.
+            message gives the position of the first invalid entry.
     """
     parts = split_addresses(text)
     if len(parts) < 2:
         return (parse_address("".join(parts)),)
 
     scheme = _EXPLICIT_SCHEME.match(text.strip())
-    # As in `etcd://one:2379,two:2379`: the scheme of another source is that of all addresses.
+    # A plugin's scheme applies to the whole list, as in `etcd://one:2379,two:2379`.
     prefix = scheme[0] if scheme is not None and scheme[1].lower() not in {*_SCHEMES, "unix", "unixs"} else ""
 
     addresses: dict[str, Address] = {}
@@ -135,14 +134,14 @@ def parse_addresses(text: str) -> tuple[Address, ...]:
 
 
 def is_link(text: str) -> bool:
-    """Return whether the text is meant as a `helios:` link, valid or not."""
+    """Return whether the text starts with the `helios:` scheme. Does not validate the link."""
     return text.strip().lower().startswith(_LINK_SCHEME)
 
 
 def address_in(link: str) -> str:
-    """Return the `HOST:PORT` of a `helios://HOST:PORT` link. Raises `LinkError` for any other text.
+    """Extract `HOST:PORT` from a `helios://HOST:PORT` link, or raise `LinkError` if the link is invalid.
 
-    Links come from anywhere: show the address to the user, and never connect to it without asking.
+    Links are untrusted: always show the address and ask for confirmation before connecting.
     """
     match = _LINK.fullmatch(link.strip())
     try:

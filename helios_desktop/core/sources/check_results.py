@@ -1,4 +1,4 @@
-"""The steps of a connection check, and their results. `monitor/connection_check.py` runs them."""
+"""Step and result types for the connection check, which `monitor/connection_check.py` runs."""
 
 from collections.abc import Awaitable, Callable, Mapping
 from enum import StrEnum
@@ -10,13 +10,13 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import SERVER, Failure
 
 WATCH_S: Final = 6.0
-"""This is slightly more than a Helios gateway's status period."""
+"""Time spent listening for messages, slightly longer than a Helios gateway's status interval."""
 STATUS_WITHIN_S: Final = 12.0
-"""This allows two status periods of a gateway, and two seconds for the network."""
+"""Timeout for the first status: two status intervals plus two seconds of network delay."""
 
 
 class CheckStep(StrEnum):
-    """The steps of all sources. `Source.check_plan` says which of them apply, and in which order."""
+    """A connection check step. `Source.check_plan` selects and orders the steps for each source."""
 
     ADDRESS = "address"
     TLS = "tls"
@@ -49,26 +49,26 @@ _NAMES: Final = {
 
 
 class Outcome(StrEnum):
-    """How a step of the connection check ended. `NOTE` is a warning, after which later steps still run."""
+    """Outcome of a connection check step."""
 
     OK = "ok"
-    FAILED = "failed"  # the later steps are skipped
+    FAILED = "failed"  # remaining steps are skipped
     SKIPPED = "skipped"
-    NOTE = "note"  # a warning: the other steps can still succeed
+    NOTE = "note"  # a warning; remaining steps still run
 
 
 class StepConclusion(Struct, frozen=True):
-    """The result of one step, without its name and duration. It contains no secret.
+    """Return value of a check step, before its name and duration are attached. Never contains secrets.
 
     Attributes:
-        outcome: How the step ended.
-        text: What was found, as a whole sentence.
-        advice: The next step for the user, "" for none.
-        cause: Why the step failed or warns; `NONE` if no cause applies.
-        brief: What was found in a word or two, for a list without the sentences; "" if the step's name says it all.
+        outcome: Whether the step passed, failed, warned or was skipped.
+        text: Result message, as a full sentence.
+        advice: Suggested next step for the user, or "".
+        cause: Cause of the failure or warning, or `NONE`.
+        brief: One- or two-word result for compact lists, or "" if the step name is enough.
         diagnosis: A refinement of `cause`, or `NONE`.
-        title: The headline of a failure, such as "Connection refused"; "" if `text` is not a failure message.
-        reason: The clause that explains `title`, such as "nothing is listening on that port"; "" for none.
+        title: Failure headline, such as "Connection refused", or "" if `text` is not a failure message.
+        reason: Explanation of `title`, such as "nothing is listening on that port", or "".
     """
 
     outcome: Outcome
@@ -82,20 +82,20 @@ class StepConclusion(Struct, frozen=True):
 
 
 class CheckResult(Struct, frozen=True):
-    """The result of one step of the connection check at one server.
+    """Result of running one connection check step against one server.
 
     Attributes:
         gateway: The server's `host:port`.
         step: The step that ran or was skipped.
-        outcome: How the step ended.
-        took_s: The duration of the step, 0 if it was skipped.
-        text: What was found, as a whole sentence.
-        advice: The next step for the user, "" for none.
-        cause: Why the step failed or warns; `NONE` if no cause applies.
-        brief: What was found, in a word or two; "" if the step's name says it all.
+        outcome: Whether the step passed, failed, warned or was skipped.
+        took_s: Step duration, or 0 if it was skipped.
+        text: Result message, as a full sentence.
+        advice: Suggested next step for the user, or "".
+        cause: Cause of the failure or warning, or `NONE`.
+        brief: One- or two-word result, or "" if the step name is enough.
         diagnosis: A refinement of `cause`, or `NONE`.
-        title: The headline of a failure, such as "Connection refused"; "" if `text` is not a failure message.
-        reason: The clause that explains `title`, such as "nothing is listening on that port"; "" for none.
+        title: Failure headline, such as "Connection refused", or "" if `text` is not a failure message.
+        reason: Explanation of `title`, such as "nothing is listening on that port", or "".
     """
 
     gateway: str
@@ -112,28 +112,28 @@ class CheckResult(Struct, frozen=True):
 
 
 def ok(text: str, brief: str = "") -> StepConclusion:
-    """Return the verdict of a successful step: the finding as a sentence (`text`) and in a word or two (`brief`)."""
+    """Return a successful step result with a full message (`text`) and an optional short form (`brief`)."""
     return StepConclusion(Outcome.OK, text, brief=brief)
 
 
 def skipped(text: str) -> StepConclusion:
-    """Return the finding of a step that was skipped; `text` says why."""
+    """Return the result for a skipped step, with `text` as the reason."""
     return StepConclusion(Outcome.SKIPPED, text)
 
 
 def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> StepConclusion:
-    """Return the verdict of a step that ends with a warning. Later steps still run.
+    """Return a warning result. Later steps still run.
 
     Args:
-        text: What was found, as a whole sentence.
-        advice: The next step for the user, "" for none.
+        text: Warning message, as a full sentence.
+        advice: Suggested next step for the user, if any.
         cause: The connection problem behind the warning, if any.
     """
     return StepConclusion(Outcome.NOTE, text, advice, cause)
 
 
 def failed(failure: Failure, server: str = SERVER) -> StepConclusion:
-    """Return the verdict of a failed step. `server` is the noun for the other end in its texts, such as "member"."""
+    """Return the result for a failed step. `server` is the noun used for the server in messages, such as "member"."""
     message = failure.message(server)
     return StepConclusion(
         Outcome.FAILED,
@@ -147,7 +147,7 @@ def failed(failure: Failure, server: str = SERVER) -> StepConclusion:
 
 
 def step_name(step: CheckStep) -> str:
-    """Return the label of a step for the user, such as "First status"."""
+    """Return a step's display name, such as "First status"."""
     return _NAMES[step]
 
 
@@ -155,4 +155,4 @@ RunStep = Callable[[], Awaitable[StepConclusion]]
 
 
 Steps = Mapping[CheckStep, RunStep]
-"""How to run each step."""
+"""Mapping from each step to the coroutine function that runs it."""

@@ -1,4 +1,4 @@
-"""How often clusters are polled. The monitors of a recorder share a `Throttle`, from which each derives its `PollRate`."""
+"""Adaptive polling rates under load. A recorder's monitors share one `Throttle`, and each has its own `PollRate`."""
 
 import asyncio
 import math
@@ -8,19 +8,19 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_protocol.timestamps import NS
 
 STABLE_LEVELS: Final = math.log2(MAX_SLOWDOWN)
-"""Up to this level, only calm clusters are polled less often."""
+"""Highest throttle level at which only stable clusters are slowed."""
 MAX_LEVEL: Final = 2 * STABLE_LEVELS
 _START_INTERVAL_S: Final = 0.05
-"""The TLS handshakes of one cluster take about this long."""
+"""Interval between monitor starts, roughly the time needed for one cluster's TLS handshakes."""
 _SETTLING_NS: Final = 4 * NS
-"""Multiplied by the earlier slowdown, this covers the scrape already scheduled, and two at the faster pace."""
+"""Settling time per unit of previous slowdown. Covers the already scheduled scrape and two at the faster rate."""
 
 
 class Throttle:
-    """Slows the polling of the monitors on an overloaded event loop. Calm clusters (no open incident) slow first.
+    """Shared throttle that slows polling on an overloaded event loop, starting with clusters without open incidents.
 
     Attributes:
-        level: How many times the polling period of calm clusters is doubled, from 0 to `MAX_LEVEL`. A fraction applies
+        level: Number of doublings of the stable clusters' polling period, from 0 to `MAX_LEVEL`. A fraction applies
             to that share of the clusters: at 0.25, a quarter of them are polled half as often.
     """
 
@@ -31,7 +31,7 @@ class Throttle:
     async def wait_for_start(self) -> None:
         """Wait for the caller's turn to connect, so that monitors start 50 ms apart.
 
-        Overload does not prolong the wait, because the last clusters would stay unwatched.
+        Overload does not prolong the wait, because the last clusters would remain unmonitored.
         """
         now_s = asyncio.get_running_loop().time()
         self._last_start_s = max(now_s, self._last_start_s + _START_INTERVAL_S)
@@ -39,20 +39,19 @@ class Throttle:
 
 
 class PollRate:
-    """The polling rate that all sessions of one cluster share. `follow` lowers the rate during an overload.
+    """Polling rate shared by a cluster's sessions, which `follow` reduces under overload.
 
     Args:
-        least: The minimum `slowdown`, which applies without overload; 1 for the usual rate.
-        rank: From 0 to below 1. A cluster with a higher rank is slowed earlier.
+        least: Minimum `slowdown`, used when there is no overload. 1 is the normal rate.
+        rank: Value in [0, 1). Clusters with a higher rank are slowed first.
 
     Attributes:
-        slowdown: The multiplier of the usual polling period. It is a power of two, so that polls stay simultaneous.
-        promised: The slowdown that sessions report. It rises with `slowdown`, but falls only when the latest
-            reports were made at the faster rate.
+        slowdown: Polling period multiplier. Always a power of two, so that polls stay aligned.
+        promised: Slowdown reported by sessions. It increases with `slowdown`, but only decreases once the latest
+            reports reflect the faster rate.
     """
 
     def __init__(self, least: int = 1, rank: float = 0.0) -> None:
-        """Start at the slowdown `least`."""
         self._least = least
         self.slowdown = least
         self.promised = least
@@ -64,8 +63,9 @@ class PollRate:
 
         Args:
             level: The current `Throttle.level`.
-            now_ns: The current time by the monitor's steady clock (`steady_ns`). Only differences matter.
-            is_stable: The cluster has no open incident. If False, only the part of `level` above `STABLE_LEVELS` applies.
+            now_ns: The current time on the monitor's steady clock (`steady_ns`). Only differences matter.
+            is_stable: Whether the cluster has no open incident. If False, only the part of `level` above
+                `STABLE_LEVELS` applies.
         """
         doublings = int(max(0.0, level if is_stable else level - STABLE_LEVELS) + self._rank)
         old_slowdown = self.slowdown

@@ -1,4 +1,4 @@
-"""How a source translates observations into the report of a member. Readers are pure, so a replay gives the same."""
+"""Interface for parsing a source's observations into member reports. Readers are pure, so replay is deterministic."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -16,29 +16,29 @@ M = TypeVar("M")
 
 
 class ParseResult(Struct, Generic[M], frozen=True, gc=False):
-    """What a `Reader` has derived from one observation.
+    """Result of parsing one observation with a `Reader`.
 
-    The fields from `frame` on are only for sources that push messages.
+    `frame` and the fields after it only apply to sources that push messages.
 
     Attributes:
-        memory: The reader's memory afterwards; the object that was passed in if nothing changed.
-        report: The member's report afterwards; the object that was passed in if nothing changed.
-        capabilities: The server's capabilities; None if they stay the same.
-        is_malformed: The observation should be a message or a response of this source, but is not.
-        is_error: The observation is a response with an error status.
-        is_partly_parsed: Parts of the message had a wrong type or were too large, and are left out.
-        is_out_of_order: The message was ignored, because it is a duplicate or older than the known state.
-        rtt_ns: The round-trip time that this observation measured, or None.
-        clock_offset_ns: The server's clock minus ours; None if unknown. It is used only if `rtt_ns` is not None.
-        frame: The message that was received. It becomes an event, unless it `is_repeated`.
-        is_repeated: The same message has arrived before.
-        lost: The number of messages lost before this one. None means no gap; 0 means a gap of unknown size.
-        missed_statuses: How many statuses should have arrived before this one, and did not.
-        topics: The subscription that we sent; None if it stays the same.
-        may_resume: The server may continue where the last connection ended; its first message shows that.
-        is_resumed: For that first message, whether the server did continue there; None for any other observation.
-        is_raft_disabled: A response says that the node runs without Raft.
-        ended_simulation: The server has restarted, and simulates another cluster now.
+        memory: Updated parser state, or the original object if unchanged.
+        report: Updated member report, or the original object if unchanged.
+        capabilities: The server's capabilities, or None if unchanged.
+        is_malformed: Whether the observation is not a valid message or response for this source.
+        is_error: Whether the observation is a response with an error status.
+        is_partly_parsed: Whether fields were skipped because of their type or size.
+        is_out_of_order: Whether the message was ignored as a duplicate or as stale.
+        rtt_ns: Round-trip time measured by this observation, or None.
+        clock_offset_ns: Clock offset (server minus local), or None if unknown. Only used if `rtt_ns` is set.
+        frame: The received message. It becomes an event unless `is_repeated` is set.
+        is_repeated: Whether the message is a duplicate.
+        lost: Number of messages lost before this one. None means no gap; 0 means a gap of unknown size.
+        missed_statuses: Number of expected statuses missing before this one.
+        topics: The subscription sent by the client, or None if unchanged.
+        may_resume: Whether the server may resume the previous stream. Its first message will confirm this.
+        is_resumed: Whether the stream was resumed. Only set for that first message, otherwise None.
+        is_raft_disabled: Whether the response reports that Raft is disabled on the node.
+        ended_simulation: Whether the server has restarted and is now simulating a different cluster.
     """
 
     memory: M
@@ -63,15 +63,15 @@ class ParseResult(Struct, Generic[M], frozen=True, gc=False):
 
 @dataclass(frozen=True)
 class Reader(Generic[M]):
-    """Reads the observations of one source.
+    """Parser for one source's observations.
 
     Attributes:
-        memory: The type of the reader's state per observer: a frozen struct that needs no arguments. The state is
-            stored in checkpoints, and its times are shifted according to their annotations (`monitor/clock.py`).
-        capabilities: The capabilities that are assumed for a server until a reading has others.
-        read: Takes the memory, the report, any observation of that observer except a tick, and the memories of the
-            other observers of this source. No input raises an exception.
-        status_message: Takes the memory, and returns the last accepted Helios status message, if any.
+        memory: Type of the per-observer parser state: a frozen struct without required arguments. The state is stored
+            in checkpoints, and its times are shifted according to their annotations (`monitor/clock.py`).
+        capabilities: Default server capabilities, used until a `ParseResult` overrides them.
+        read: Parse function. Takes the state, the report, any observation except a tick, and the states of the source's
+            other observers. Must not raise on any input.
+        status_message: Returns the last accepted Helios status in a parser state, if any.
     """
 
     memory: type[M]

@@ -1,4 +1,4 @@
-"""The readers of all sources. The pure parts use this table, and not `registry.py`, which also has what connects."""
+"""Registry of observation parsers by source. Separate from `registry.py` so that pure code avoids network imports."""
 
 from typing import Any, Final
 

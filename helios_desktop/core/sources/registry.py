@@ -1,4 +1,4 @@
-"""All sources: Helios, and those that plugins have added."""
+"""Registry of cluster sources: the built-in Helios source and any added by plugins."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -16,11 +16,11 @@ SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
 """Sources by `Address.source`."""
 
 read_frame: Final = decode
-"""Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""
+"""Frame decoder. Frames do not identify their source, so only one source can push messages."""
 
 
 def add_source(source: Source) -> None:
-    """Register a source and its reader for the whole process. It replaces a source with the same name."""
+    """Register a source and its reader globally, replacing any source with the same name."""
     SOURCES[source.name] = source
     READERS[source.name] = source.reader
     OTHER_PORTS.update(source.ports)
@@ -29,7 +29,7 @@ def add_source(source: Source) -> None:
 
 
 def member_source() -> MemberSource | None:
-    """Return the source that `--endpoints` is for; None if no plugin has one."""
+    """Return the source that handles `--endpoints`, or None if no plugin provides one."""
     return next((source for source in SOURCES.values() if isinstance(source, MemberSource)), None)
 
 
@@ -44,7 +44,7 @@ def is_message(observation: Observation) -> bool:
 
 
 def source_of_scheme(scheme: str) -> Source | None:
-    """Return the source for a URL scheme in any case, such as `etcd`, or `etcds` for TLS.
+    """Look up a source by case-insensitive URL scheme, such as `etcd` or its TLS variant `etcds`.
 
     The result is None for the Helios source, and for a scheme that names no source, such as `https`.
     """
@@ -53,5 +53,5 @@ def source_of_scheme(scheme: str) -> Source | None:
 
 
 def accepts_tokens(addresses: Sequence[Address]) -> bool:
-    """Return whether the source of any of these addresses accepts a token instead of a username and password."""
+    """Return whether any of the addresses belongs to a source that supports token authentication."""
     return any(SOURCES[address.source].accepts_tokens for address in addresses)

@@ -1,4 +1,4 @@
-"""Session for an address that is unsupported, or outside the scope of the credentials."""
+"""Placeholder session for an address that is unsupported or not approved to receive the credentials."""
 
 import asyncio
 import logging

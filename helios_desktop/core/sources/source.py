@@ -1,12 +1,12 @@
-"""What a source is: a kind of cluster that can be watched. `registry.py` lists all of them.
+"""Interfaces that a source (a supported cluster type) and its sessions must implement.
 
-A source has a folder of its own, and a plugin (`core/plugin.py`) adds each one but Helios.
-It produces observations; its reader turns them into the report of a member (`core/model/member_report.py`), live and in a
-replay alike. Each class below states what all sources of its kind guarantee:
+Each source has its own package and is listed in `registry.py`. All except Helios are added by plugins
+(`core/plugin.py`). A source produces observations, which its reader converts to member reports
+(`core/model/member_report.py`) during both live monitoring and replay. The class hierarchy is:
 
     Source             a name, a reader, addresses, sessions and a connection check
       GatewaySource    connects to a service in front of the cluster: Helios
-      MemberSource     connects to the members themselves: etcd
+      MemberSource     connects directly to the members: etcd
 """
 
 import random
@@ -30,12 +30,12 @@ from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import ALL_TOPICS, Topic
 
 Download = Callable[[EpochNs, EpochNs, Path], Awaitable[bool]]
-"""`GatewaySession.download_recording`"""
+"""Signature of `GatewaySession.download_recording`."""
 
 
 @dataclass(frozen=True)
 class Identity:
-    """Identifies a member independently of its name and address.
+    """A member's stable identity, independent of its name and address.
 
     Attributes:
         cluster_id: The ID of the member's cluster, from `MemberReport.cluster_id`.
@@ -48,27 +48,27 @@ class Identity:
 
 @dataclass(frozen=True)
 class SessionOptions:
-    """What a session observes, and where that goes. A source ignores the options that it does not support.
+    """Configuration and callbacks for a session. Sources ignore options that they do not support.
 
     Attributes:
-        name: The observer of each observation.
-        on_observation: Is called with each observation. It must return quickly, since nothing is received meanwhile.
-        now_ns: Returns the time, by a clock that is never set.
-        rng: The source of jitter for retries.
-        phase_ns: A session that polls does so this long after each multiple of its period.
-        poll_rate: How often a session polls, if it does. It can change at any time.
-        node: The node to ask the server about, or that a member list has named for this address; otherwise None.
+        name: Observer name attached to each observation.
+        on_observation: Called with each observation. Must return quickly, since it blocks receiving.
+        now_ns: Returns the current time on a monotonic clock.
+        rng: Source of retry jitter.
+        phase_ns: Offset of each poll from a multiple of the polling period.
+        poll_rate: Polling rate, which may change at any time.
+        node: Node to request from the server, or the node listed for this address in a member list, if any.
         topics: The initial subscription.
-        epoch: The number of the last connection of an earlier session with this name, since epochs must be unique.
-        refused: The passwords that must not be sent again, shared by all sessions of a program.
-        cluster: The same for the sessions of one cluster, which try a new password one at a time.
-        on_members: Is called regularly with the address of each member, if this machine can reach these addresses.
-        earlier: The member that had this address at an earlier time. If another server has it now, the session is
-            rejected: it sends no password and observes nothing.
-        may_try: Returns whether another connection is allowed. Call it before each connection that only tries an
-            address from a member list.
-        relay_protocols: The WebSocket subprotocols of gateways that pass on their own observations.
-        on_relayed: Is called with the text of each message in one of the `relay_protocols`.
+        epoch: Last epoch used by a previous session with this name, so that epochs stay unique.
+        refused: Rejected passwords that must not be retried, shared by all sessions in the process.
+        cluster: Key shared by a cluster's sessions, used to serialize logins with a new password.
+        on_members: Called periodically with each member's address, if the addresses are reachable from this machine.
+        earlier: The member previously seen at this address. If a different server responds, the session is rejected
+            without sending a password or recording its data.
+        may_try: Returns whether another probe is allowed. Call it before each trial connection to an address from a
+            member list.
+        relay_protocols: WebSocket subprotocols of gateways that relay their own observations.
+        on_relayed: Called with each message received over one of the `relay_protocols`.
     """
 
     name: str
@@ -93,7 +93,7 @@ class SourceSession(Protocol):
     """The connection to one server of a cluster. All methods must be called on the event loop of `run`."""
 
     async def run(self) -> None:
-        """Connect, and reconnect after failures, until cancelled or stopped. May be called once."""
+        """Connect, and reconnect after failures, until cancelled or stopped. May only be called once."""
 
     def reconnect_now(self) -> None:
         """Connect now, even during a backoff or after a rejection, such as a refused login."""
@@ -105,34 +105,34 @@ class SourceSession(Protocol):
         """Disconnect, and stay offline until `reconnect_now`."""
 
     def stop(self) -> None:
-        """Disconnect permanently: `run` returns soon."""
+        """Disconnect permanently, causing `run` to return."""
 
 
 @runtime_checkable
 class GatewaySession(SourceSession, Protocol):
-    """A session with a gateway, which pushes the messages of the topics that are subscribed to."""
+    """Session with a gateway that pushes messages for subscribed topics."""
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
-        """Subscribe to exactly these topics, now and after each reconnect."""
+        """Replace the subscribed topics. The subscription persists across reconnects."""
 
     def poll(self, messages: frozenset[type[Body]], histograms: tuple[str, ...] = ()) -> None:
-        """Set what is polled because the gateway does not push it. This replaces the earlier choice.
+        """Replace the set of message types to poll, for data that the gateway does not push.
 
         Args:
             messages: The types of messages to request, such as `Latency`.
-            histograms: The names of custom metrics to request individually, if `messages` has `CustomMetrics`.
+            histograms: The names of custom metrics to request individually, if `messages` includes `CustomMetrics`.
         """
 
     async def download_recording(self, since_ns: EpochNs, until_ns: EpochNs, path: Path) -> bool:
         """Download a time range of the server's recording.
 
         Args:
-            since_ns: The start.
-            until_ns: The end, at most `MAX_RECORDING_NS` later.
+            since_ns: Start of the range.
+            until_ns: End of the range, at most `MAX_RECORDING_NS` after the start.
             path: The file to create or replace.
 
         Returns:
-            False if nothing was recorded in that range. No file is written then.
+            True if the file was written, or False if nothing was recorded in the range.
 
         Raises:
             CallError: The request failed.
@@ -163,7 +163,7 @@ class ComparingSession(SourceSession, Protocol):
 
         Args:
             revision: The revision to hash, if the server still has it.
-            comparison: The number that the hashes of all members in one comparison share.
+            comparison: ID shared by all members' hashes in one comparison.
 
         Raises:
             CallError: The request failed.
@@ -172,9 +172,9 @@ class ComparingSession(SourceSession, Protocol):
 
 @dataclass(frozen=True)
 class LocalAccess:
-    """How to connect to a cluster according to the environment variables and files of this machine.
+    """Connection settings discovered from local environment variables and files.
 
-    A text is "" if nothing was found for it.
+    String fields are empty if no value was found.
 
     Attributes:
         addresses: The servers, as text for `parse_addresses`.
@@ -184,7 +184,7 @@ class LocalAccess:
         username: The user to log in as.
         password: That user's password.
         skips_verify: Whether any server certificate is accepted.
-        problem: Why the certificates cannot be used, and what helps; "" if they can.
+        problem: Error message and advice if the certificates are unusable, otherwise "".
     """
 
     addresses: str = ""
@@ -199,23 +199,23 @@ class LocalAccess:
 
 @dataclass(frozen=True, kw_only=True)
 class Source:
-    """A kind of server. Except for Helios, its name is the scheme of its addresses, with an additional “s” for TLS.
+    """A supported server type. Except for Helios, its name is also its URL scheme, with an "s" appended for TLS.
 
     Attributes:
         name: Identifies the source in recordings, so it must never change.
         reader: Translates the source's observations into member reports.
-        open_session: Prepares a session; its `run` connects.
-        why_unsupported: Returns why this installation cannot connect to an address; None if it can.
+        open_session: Creates a session without connecting.
+        why_unsupported: Returns a failure if this installation cannot connect to an address, or None otherwise.
         check_plan: Returns the steps of the connection check for an address, in order.
-        accepts_tokens: Whether a token can take the place of a username and a password.
-        max_bytes_per_minute: What one server can add to the journal.
-        default_port: The port of an address that has this scheme and names no port.
-        api_paths: URL paths that are removed from the end of an address, because users copy them along.
-        schemes: The schemes that the error about an unsupported scheme suggests.
-        ports: An address with one of these ports belongs to this source, even with `http://` or without a scheme.
+        accepts_tokens: Whether a token can be used instead of a username and password.
+        max_bytes_per_minute: Per-server limit on data written to the journal.
+        default_port: Port used for addresses that do not specify one.
+        api_paths: URL paths stripped from the end of an address, since users often paste full URLs.
+        schemes: Schemes suggested by the "Unsupported scheme" error.
+        ports: Ports that select this source, even with `http://` or without a scheme.
         parse_address: Parses an address with one of the source's additional schemes; returns None for any other text.
         qualify: Rewrites comma-separated addresses with a scheme that selects this source on any port.
-        find_proxy: Chooses the proxy for an address; None for the rules of curl.
+        find_proxy: Chooses the proxy for an address. None selects curl's rules.
     """
 
     name: str
@@ -236,11 +236,11 @@ class Source:
 
 @dataclass(frozen=True, kw_only=True)
 class GatewaySource(Source):
-    """A source whose servers are services in front of the cluster.
+    """A source that connects through a gateway in front of the cluster.
 
     Attributes:
-        open_session: Prepares a session that can also subscribe, poll and download.
-        open_download: Logs in to download what a gateway has recorded, without a session. Raises `CallError`.
+        open_session: Creates a session that can also subscribe, poll and download.
+        open_download: Logs in to download a gateway's recording without a session. Raises `CallError`.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], GatewaySession]
@@ -249,12 +249,11 @@ class GatewaySource(Source):
 
 @dataclass(frozen=True, kw_only=True)
 class MemberSource(Source):
-    """A source whose servers are the members themselves. Its sessions call `on_members`, and respect `earlier`.
+    """A source that connects directly to cluster members. Its sessions support `on_members` and `earlier`.
 
     Attributes:
-        open_session: Prepares a session that can also hash the member's data.
-        local_access: Finds connection settings. It takes the environment variables, and whether to search the files of
-            this machine, too.
+        open_session: Creates a session that can also hash the member's data.
+        local_access: Discovers connection settings, given the environment and whether to also search local files.
     """
 
     open_session: Callable[[Endpoint, SessionOptions], ComparingSession]

@@ -1,8 +1,9 @@
-"""Helios gateways, over WebSocket and REST.
+"""WebSocket and REST client for Helios gateways.
 
-Comments cite "the guide", which `docs/reference/protocol.md` introduces, and `docs/contributing/wire.md`.
+The Helios protocol is described in `docs/reference/protocol.md`. Citations of "wire.md" refer to
+`docs/contributing/wire.md`.
 
-aiohttp takes 0.2 s to import, so whatever connects is imported when it is needed: after the window has been painted.
+Networking modules are imported lazily, because aiohttp takes 0.2 s to import and would delay the GUI's first paint.
 """
 
 from contextlib import AbstractAsyncContextManager
@@ -47,5 +48,5 @@ HELIOS: Final = GatewaySource(
     api_paths=(SOCKET_PATH, *LOGIN_PATHS, *RestCall),
     check_plan=lambda _address: CHECK_PLAN,
     open_download=_open_download,
-    max_bytes_per_minute=500_000_000,  # 5 000 messages per second are less than half of that
+    max_bytes_per_minute=500_000_000,  # 5,000 messages per second use less than half of this
 )

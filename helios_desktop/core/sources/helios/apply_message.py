@@ -1,4 +1,4 @@
-"""Applies the messages of a Helios gateway to the report of its node. `reader.py` decides which of them count."""
+"""Update a node's `MemberReport` from decoded gateway messages. `reader.py` filters out stale messages first."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -35,32 +35,32 @@ from helios_protocol.messages import (
 from helios_protocol.timestamps import NS, EpochNs
 
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
-"""These roles send RPCs to their peers, so what they report about them is new (wire.md §3.1)."""
+"""Roles that send RPCs to their peers and therefore have up-to-date peer data (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
-"""For this long, latency that was measured per kind of RPC is preferred to the mix of all kinds in a status."""
+"""Period during which per-RPC latency takes precedence over the aggregate latency in a status."""
 _MAX_ROLE: Final = 40  # characters, so that it fits on a card
-_LATE_MS: Final = 250.0  # no shorter round trip counts as slow
+_LATE_MS: Final = 250.0  # minimum round-trip time that counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
-"""Errors after a longer silence are timeouts, not refusals.
+"""Period of silence after which peer errors are treated as timeouts rather than refusals.
 
-We chose it because on the Go server, they take two minutes.
+This is a heuristic: on the Go server, timeouts take two minutes.
 """
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
-"""A peer that takes so long counts as lost."""
+"""Response time at which a peer is considered unreachable."""
 
 
 def apply_status(
     report: MemberReport, status: Status, observation: Observation, times_ns: tuple[EpochNs, int], *, is_unled: bool
 ) -> MemberReport:
-    """Return the report, updated with a status.
+    """Apply a status message and return the updated report.
 
     Args:
-        report: The node's report so far.
+        report: The node's current report.
         status: The decoded status.
         observation: The frame or response that contained the status.
-        times_ns: The earliest time, by our clock, at which the status can have been made; and the gateway's clock minus
-            ours.
-        is_unled: If the status names no leader, the node has none. Some servers never name one.
+        times_ns: The earliest local time at which the status may have been created, and the clock offset (gateway minus
+            local).
+        is_unled: Whether an absent leader ID means that the node has no leader. Some servers never report the ID.
     """
     role = role_of(status.state)
     peers = status.peer_details
@@ -92,17 +92,17 @@ def apply_status(
     report = with_status(report, member_status, observation)
     report = _with_other_role(report, status.state)
     if by_peer:
-        # The Go gateway has no figures about a peer while the first request to it hangs.
+        # The Go gateway has no statistics for a peer while its first request to that peer hangs.
         silent_peers = {peer.id: PeerLatency(peer.id, last_contact_unix=0) for peer in peers}
         report = apply_contacts(report, silent_peers | by_peer, observation, offset_ns)
 
     if status.peers is None:
-        # An earlier list must not count as current: it would bring back a member that was removed since.
+        # Discard the previous list, which could resurrect a member that has since been removed.
         itself = Sourced((ListedMember(status.node_id),), observation) if is_first else None
         return replace(report, node=status.node_id, members=itself, hides_members=is_first or report.hides_members)
 
     peer_ids = status.peer_ids or ()
-    # Some servers list all members. But a node does not replicate its log to itself.
+    # Some servers include the node itself in the list, but a node never replicates to itself.
     replicates_to_itself = status.node_id in by_peer or status.node_id in member_status.match_indices
     is_twice = peer_ids.count(status.node_id) > 1 or replicates_to_itself
 
@@ -125,15 +125,15 @@ def _with_other_role(report: MemberReport, state: str | None) -> MemberReport:
 def apply_contacts(
     report: MemberReport, peers: Mapping[str, PeerLatency], observation: Observation, offset_ns: int
 ) -> MemberReport:
-    """Return the report, updated with the time of each peer's last response.
+    """Update each peer's last contact time and return the new report.
 
-    `reachable: true` is not used: it stays so for minutes while packets are dropped.
+    `reachable: true` is ignored, because it remains set for minutes while packets are being dropped.
 
     Args:
-        report: The node's report so far. Its contacts are cleared unless the node is a leader or a candidate.
-        peers: What the node has measured, by peer ID.
+        report: The node's current report. Its contacts are cleared unless the node is a leader or a candidate.
+        peers: The node's latency measurements, keyed by peer ID.
         observation: The frame or response that contained `peers`.
-        offset_ns: The gateway's clock minus ours.
+        offset_ns: Clock offset (gateway minus local).
     """
     if report.role is None or report.role.value not in _RPC_SENDERS:
         return report if report.contacts is None else replace(report, contacts=None)
@@ -161,7 +161,7 @@ def apply_contacts(
 
 
 def _with_errors(before: Contact, peer: PeerLatency, role_ns: int, now_ns: int) -> Contact:
-    # `reachable` stays false when refusals give way to silence. Only a rising count shows that they continue.
+    # `reachable` stays false if a refusing peer goes silent, so only a growing error count shows ongoing refusals.
     errors = peer.consecutive_errors or 0
     answered_ns = max(role_ns, before.contact_ns or 0, before.refused_ns or 0)
     is_refused = errors > before.errors and now_ns - answered_ns < _TIMED_OUT_NS
@@ -172,7 +172,7 @@ def _with_errors(before: Contact, peer: PeerLatency, role_ns: int, now_ns: int) 
 def _with_counts(
     history: tuple[RequestCounts, ...], peer: PeerLatency, entries: Stats | None, now_ns: int
 ) -> tuple[RequestCounts, ...]:
-    # The Go gateway counts errors only for all kinds of RPCs together (wire.md §3.5).
+    # The Go gateway only counts errors in aggregate, not per RPC type (wire.md §3.5).
     stats = peer.aggregated
     if stats is None:
         return ()
@@ -191,7 +191,7 @@ def _with_counts(
     if now_ns - last.at_ns < NS // 2:
         return history
 
-    # The Go gateway's minimum covers only the last hundred requests (wire.md §3.5). Without any, it is 0.
+    # The Go gateway's minimum covers only the last 100 requests, and is 0 if there are none (wire.md §3.5).
     if last.fastest_ms:
         new = replace(new, fastest_ms=min(new.fastest_ms, last.fastest_ms))
     if now_ns - last.at_ns > _RPC_LATENCY_VALID_NS:
@@ -200,10 +200,10 @@ def _with_counts(
 
 
 def _typical_ms(stats: Stats) -> float:
-    """Return how long the peer itself needs for a request; 0 if that is unknown.
+    """Estimate the peer's typical response time, or return 0 if it is unknown.
 
-    Requests that hung while it was lost end up to a minute after its return, and can then be most of the samples.
-    Beside those, only a minimum that is late too says something about new requests.
+    Requests that hung during an outage complete up to a minute after the peer recovers, and may dominate the samples.
+    In that case, only a high minimum indicates that new requests are slow too.
     """
     slow_request_ms = stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms
     if slow_request_ms >= _HUNG_MS:
@@ -212,10 +212,10 @@ def _typical_ms(stats: Stats) -> float:
 
 
 def apply_state_change(report: MemberReport, change: StateChange, observation: Observation) -> MemberReport:
-    """Return the report, updated with a pushed role and term; the same object if neither is new.
+    """Apply a pushed role and term change. Return the original report if nothing changed.
 
     Args:
-        report: The node's report so far.
+        report: The node's current report.
         change: The decoded message. A term of 0 means unknown (wire.md §3).
         observation: The frame that contained the change.
     """
@@ -238,12 +238,12 @@ def apply_state_change(report: MemberReport, change: StateChange, observation: O
 
 
 def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Observation) -> MemberReport:
-    """Return the report, updated with custom metrics.
+    """Apply custom metrics and return the updated report.
 
     Args:
-        report: The node's report so far.
-        metrics: A complete set replaces the known metrics. A partial set is merged into them, and the metrics that it
-            does not mention keep their earlier time.
+        report: The node's current report.
+        metrics: A complete set replaces the known metrics. A partial set is merged into them, and omitted metrics keep
+            their previous timestamp.
         observation: The frame or response that contained the metrics.
     """
     old = report.metrics
@@ -257,7 +257,7 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
         name_without_labels = name.partition("{")[0]
         if name in new or removed_names.isdisjoint((name, name_without_labels)):
             entries.append((name, metric))
-    metrics = CustomMetrics(dict(entries[-MAX_METRICS:]))  # new names in each message must not fill the memory
+    metrics = CustomMetrics(dict(entries[-MAX_METRICS:]))  # bound memory use if the names keep changing
 
     earlier_ns = report.lacking_metrics_ns
     lacking_ns = {name: earlier_ns.get(name, old.at_ns) for name in metrics.metrics if name not in new}
@@ -265,7 +265,7 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Return the report with the means of new metrics; the same object if no metric has a mean.
+    """Store the means of newly received metrics. Return the original report if no metric has a mean.
 
     Call this before `apply_metrics`, because each metric is compared with its previous value in the report.
     """
@@ -278,7 +278,7 @@ def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberRepor
 def _apply_go_parts(
     report: MemberReport, status: Status, by_peer: dict[str, PeerLatency], observation: Observation
 ) -> MemberReport:
-    """Apply the parts that only the Go gateway puts into a status; return the same object if there are none."""
+    """Apply status fields specific to the Go gateway. Return the original report if there are none."""
     latency = report.latency
     if by_peer:
         last = report.status
@@ -311,7 +311,7 @@ def _apply_go_parts(
 
 
 def latency_by_peer(status: Status) -> dict[str, PeerLatency]:
-    """Return the latency that a status lists for each peer, in the form in which a `latency` message has it."""
+    """Extract per-peer latency from a status, in the format used by `latency` messages."""
     by_peer = {}
     for peer in status.peers or ():
         if isinstance(peer, str) or peer.latency is None:
@@ -342,7 +342,7 @@ def latency_by_peer(status: Status) -> dict[str, PeerLatency]:
 
 
 def _latency_by_rpc(latency: Sourced[Latency] | None, now_ns: int) -> dict[str, PeerLatency]:
-    """Return the peers with recent latency for each kind of RPC, which is better than the mix in a status."""
+    """Return the peers that have recent per-RPC latency, which is more precise than the aggregate in a status."""
     if latency is None or now_ns - latency.observation.received_ns > _RPC_LATENCY_VALID_NS:
         return {}
     peers = latency.value.peers or {}

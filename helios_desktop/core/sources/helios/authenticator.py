@@ -1,6 +1,6 @@
-"""Login and tokens of one session: which token to use, when to renew it, and how. Pure: the caller passes the time.
+"""Login and token renewal logic for a session. Performs no I/O and never reads the clock.
 
-A session is given a token, a user who can log in, or both. With a login, a new token is fetched before the old one
+A session has a token, login credentials, or both. With credentials, a new token is fetched before the old one
 expires: with the refresh token if the gateway has issued one, otherwise with the password.
 """
 
@@ -17,30 +17,33 @@ from helios_protocol.timestamps import NS, EpochNs
 
 RENEW_BEFORE_EXPIRY_S: Final = 60.0
 RENEW_BEFORE_EXPIRY_SHARE: Final = 0.2
-"""Short-lived tokens are renewed in this last part of their life."""
+"""Fraction of its lifetime that a short-lived token has left when it is renewed."""
 MIN_RENEWAL_INTERVAL_S: Final = 10.0
 RENEWAL_RETRY_S: Final = 30.0
 FRESH_TOKEN_S: Final = 30.0
-"""An older token is renewed before a reconnect, since the gateway may have restarted and forgotten it."""
+"""Age at which a token is renewed before reconnecting, in case a gateway restart has invalidated it."""
 _MAX_TIME_S: Final = 1_000 * 365 * 86_400.0
-"""A larger number is not a valid lifetime or expiry time."""
+"""Upper bound for a plausible token lifetime or expiry time."""
 _NEVER_ARRIVED: Final = frozenset({Cause.UNKNOWN_HOST, Cause.REFUSED, Cause.TLS})
-"""After any other failure the refresh token may be used up, and one that is used twice ends the login (RFC 9700)."""
+"""Failures that guarantee that the request never reached the server.
+
+Any other failure may have consumed the refresh token, and reusing it would revoke the login (RFC 9700).
+"""
 
 
 class Tokens:
-    """The token of one session, and when to renew it.
+    """A session's access token, refresh token and renewal schedule.
 
     Args:
-        given: The token that the user supplied; "" for none.
-        has_login: Whether there is a username with which to fetch new tokens.
-        opaque_life_s: The assumed lifetime of a fetched token whose expiry is unknown.
+        given: User-supplied token, or "".
+        has_login: Whether login credentials are available for fetching new tokens.
+        opaque_life_s: Assumed lifetime of a fetched token whose expiry is unknown.
 
     Attributes:
-        token: The access token; "" if there is none now.
-        expires_ns: When `token` expires; None if unknown.
-        refresh_token: "" if the gateway has not issued one.
-        renew_ns: When to fetch the next token, None for never.
+        token: Current access token, or "".
+        expires_ns: Expiry time of `token`, or None if unknown.
+        refresh_token: Refresh token, or "" if the gateway has not issued one.
+        renew_ns: Time of the next renewal, or None if none is scheduled.
     """
 
     def __init__(self, given: str, *, has_login: bool, opaque_life_s: float) -> None:
@@ -61,9 +64,9 @@ class Tokens:
                 self.renew_ns = self._expires_soon_ns
 
     def needs_login(self, now_ns: EpochNs) -> bool:
-        """Return whether a token must be fetched before connecting: there is none, or it expires soon.
+        """Return whether a login is needed before connecting, because the token is missing or about to expire.
 
-        Without a username to log in with, the result is always False.
+        Always False without login credentials.
         """
         if not self._has_login:
             return False
@@ -92,11 +95,10 @@ class Tokens:
         self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
 
     def explain_refusal(self, failure: Failure, now_ns: EpochNs) -> Failure:
-        """Return the `failure` of a refused request with a diagnosis: the token is missing, expired or refused.
+        """Annotate an authentication failure with whether the token is missing, expired at `now_ns`, or rejected.
 
-        An existing diagnosis stays. If there is a username but no token, the result says that no login path was found.
-
-        `now_ns` is the current time, which is compared with the token's expiry.
+        An existing diagnosis is preserved. If there are login credentials but no token, the returned failure reports
+        that no login endpoint was found.
         """
         if not self.token and self._has_login:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
@@ -107,7 +109,7 @@ class Tokens:
         return replace(failure, diagnosis=failure.diagnosis or (refused if self.token else Diagnosis.LOGIN_REQUIRED))
 
     def clear(self) -> None:
-        """Forget the access token, the refresh token and their deadlines, so that a new login is needed."""
+        """Discard both tokens and their deadlines, forcing a new login."""
         self.token = ""
         self.refresh_token = ""
         self.expires_ns = None
@@ -116,12 +118,12 @@ class Tokens:
         self._received_ns = None
 
     def renewal_failed(self, now_ns: EpochNs, *, permanent: bool, retry_after_s: float = 0.0) -> None:
-        """Keep the token, which may be valid until it expires, and schedule the next renewal.
+        """Schedule a retry after a failed renewal. The current token is kept, since it may still be valid.
 
         Args:
             now_ns: The current time.
-            permanent: Schedule no further renewal.
-            retry_after_s: The wait that the server asks for. The actual wait is at least `RENEWAL_RETRY_S`.
+            permanent: Whether to give up instead of retrying.
+            retry_after_s: Delay requested by the server. The actual delay is at least `RENEWAL_RETRY_S`.
         """
         self._has_given_up = permanent
         self.renew_ns = None if permanent else now_ns + int(max(RENEWAL_RETRY_S, retry_after_s) * NS)
@@ -141,7 +143,7 @@ def _valid_time(seconds: float | None) -> float | None:
 
 @dataclass(frozen=True, slots=True)
 class _Request:
-    """A login or refresh whose response is awaited. `path` is empty for a token refresh."""
+    """An in-flight login or refresh request. `path` is empty for a refresh."""
 
     number: int
     path: str = ""
@@ -149,21 +151,20 @@ class _Request:
 
 
 class Authenticator:
-    """Decides how to fetch the next token: by refresh or login, one request at a time. It does no I/O.
+    """Sans-I/O state machine that obtains tokens by refresh or login, one request at a time.
 
-    Send the request that `fetch_token` returns. If the request still `is_current` when it ends, call `on_token` or
+    Send the request that `fetch_token` returns. If the request still `is_current` when it completes, call `on_token` or
     `on_failure`. The latter can return another request to send.
 
     Args:
-        tokens: Is updated with each new token.
-        first_path: A URL path to try before the known login paths; "" for none.
+        tokens: Token store to update.
+        first_path: A URL path to try before the known login paths, or "".
 
     Attributes:
-        path: The URL path of the last successful login; "" before the first.
+        path: The URL path of the last successful login, or "" if there has been none.
     """
 
     def __init__(self, tokens: Tokens, first_path: str) -> None:
-        """Start with no request in progress."""
         self.path = ""
         self._tokens = tokens
         self._paths = login_paths(first_path)
@@ -172,15 +173,15 @@ class Authenticator:
 
     @property
     def is_busy(self) -> bool:
-        """Whether a login or token refresh request is waiting for its response."""
+        """Whether a login or refresh request is in flight."""
         return self._request is not None
 
     def is_current(self, number: int) -> bool:
-        """Return whether `number` is that of the `LogIn` or `Refresh` in progress, and not of an older request."""
+        """Return whether `number` identifies the in-flight `LogIn` or `Refresh` request."""
         return self._request is not None and self._request.number == number
 
     def fetch_token(self) -> LogIn | Refresh | None:
-        """Start a refresh or a login, and return the request to send; None if a request is in progress."""
+        """Start a refresh or login and return the request to send, or None if one is already in flight."""
         if self._request is not None:
             return None
         if not self._tokens.refresh_token:
@@ -190,7 +191,7 @@ class Authenticator:
         return Refresh(self._requests, self._tokens.refresh_token)
 
     def on_token(self, answer: LoginResponse, now_ns: EpochNs) -> None:
-        """End the current request, store its token, and remember the login path that worked.
+        """Complete the current request, store its token, and remember the login path that worked.
 
         Check `is_current` first.
         """
@@ -202,13 +203,13 @@ class Authenticator:
             self._paths = tuple(dict.fromkeys((request.path, *self._paths)))
 
     def on_failure(self, failure: Failure) -> LogIn | Refresh | None:
-        """Handle the failure of the current request. Return the next one to try, None if there is no other way."""
+        """Handle a failed request and return a fallback request, or None if there is nothing left to try."""
         request = self._request
         self._request = None
         if request is None:
             return None
         if failure.cause is Cause.TOO_MANY_LOGINS:
-            return None  # another login would be rejected too, and the refresh token was not used up
+            return None  # another login would be rejected too, and the refresh token was not consumed
 
         is_refresh = not request.path
         if is_refresh:
@@ -221,13 +222,13 @@ class Authenticator:
         return None
 
     def cancel(self) -> CancelLogin | None:
-        """Abandon the current request, and return the effect that cancels it; None if there is no request."""
+        """Abandon the in-flight request and return the effect that cancels it, or None if idle."""
         request = self._request
         self._request = None
         if request is None:
             return None
         if not request.path:
-            self._tokens.refresh_token = ""  # it may be used up
+            self._tokens.refresh_token = ""  # may already have been consumed
         return CancelLogin(request.number)
 
     def _log_in(self, paths: tuple[str, ...]) -> LogIn:

@@ -1,4 +1,4 @@
-"""The HTTP client of one session, over aiohttp: login, refresh, REST requests, and opening the WebSocket."""
+"""aiohttp client for the gateway's login, refresh, REST and WebSocket endpoints."""
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
@@ -33,23 +33,23 @@ from helios_protocol.messages import Envelope, Malformed, ServerError, Unknown
 from helios_protocol.timestamps import NS, EpochNs
 
 REQUEST_TIMEOUT_S: Final = 15.0
-"""This limits a whole request, including the connection. For a WebSocket, it applies until that is open."""
+"""Total request timeout, including connection setup. For a WebSocket, it covers only the handshake."""
 READ_TIMEOUT_S: Final = 8.0
-"""This limits a REST request. The Go gateway's uptime history can hang (wire.md §5), and others must not wait."""
+"""REST request timeout. The Go gateway's uptime history can hang (wire.md §5) and must not block other requests."""
 DOWNLOAD_TIMEOUT_S: Final = 780.0
-"""A gateway takes less than this to queue, create and send a part."""
+"""Download timeout, long enough for a gateway to queue, build and send one part of a recording."""
 MAX_RECORDING_BYTES: Final = 1024**3
-"""This is the limit for one hour of a recording. Busy clusters need less than a tenth."""
+"""Maximum download size for one hour of a recording. Busy clusters need less than a tenth of this."""
 CLOSE_TIMEOUT_S: Final = 1.0
-"""The client waits this long for the server's Close frame. The Go gateway sends none when it stops."""
+"""Time to wait for the server's Close frame. The Go gateway does not send one on shutdown."""
 MAX_MESSAGE_BYTES: Final = 16 * 1024 * 1024
 TOO_BIG: Final = f"more than {size_text(MAX_MESSAGE_BYTES)}"
 
 _MAX_BODY_BYTES: Final = 64 * 1024
-"""At most this much is read of the response to a login, or of an error."""
+"""Maximum number of bytes read from a login or error response."""
 _CHUNK_BYTES: Final = 256 * 1024
 _LOGIN_REJECTED: Final = frozenset({401, 403, 423})
-"""Some gateways respond with 403 or 423 if the account is locked."""
+"""HTTP statuses that indicate a rejected login. Some gateways use 403 or 423 for locked accounts."""
 _BACKEND_DOWN: Final = frozenset({502, 503, 504})
 _NO_UPGRADE: Final = frozenset({426, 501})
 _FIELD_NAMES: Final = ("type", "data", *Envelope.__struct_fields__, *ServerError.__struct_fields__)
@@ -70,8 +70,8 @@ class RestResponse:
 
     Attributes:
         status: The HTTP status.
-        text: The body without secrets; a short description if the body is a web page.
-        failure: None if the request succeeded.
+        text: The redacted body, or a short description if the body is a web page.
+        failure: The error, or None if the request succeeded.
     """
 
     status: int
@@ -80,7 +80,7 @@ class RestResponse:
 
 
 class _CountingProtocol(asyncio.Protocol):
-    """Reports the bytes that arrive, and passes them on to aiohttp's protocol."""
+    """Wrapper around aiohttp's protocol that reports the number of bytes received."""
 
     # WORKAROUND(aiohttp 3.14): a WebSocket reports only whole messages.
     # Remove this class when aiohttp can report the progress of a message.
@@ -97,20 +97,20 @@ class _CountingProtocol(asyncio.Protocol):
 
 
 class GatewayClient:
-    """Sends the requests of one session to its gateway. Create it on a running event loop, and `close` it.
+    """HTTP client for one gateway session. Create it on a running event loop, and call `close` when done.
 
-    Every request ends within `REQUEST_TIMEOUT_S`, a REST request within `READ_TIMEOUT_S`, and raises `CallError` if it
-    fails. Secrets are sent in the body or the Authorization header, never in a URL, and only where `HttpClient` allows.
+    Requests time out after `REQUEST_TIMEOUT_S` (`READ_TIMEOUT_S` for REST) and raise `CallError` on failure. Secrets
+    are sent in the body or the Authorization header, never in a URL, and only where `HttpClient` allows.
 
     Args:
         endpoint: The gateway and its credentials.
-        node: The value for `?node=`; None to omit the parameter.
-        protocols: The subprotocols that the WebSocket offers.
-        on_bytes: Gets the size of each piece of data that arrives on a WebSocket, even within a message.
+        node: The value for `?node=`, or None to omit the parameter.
+        protocols: WebSocket subprotocols to offer.
+        on_bytes: Called with the size of each chunk received on a WebSocket, including partial messages.
 
     Attributes:
-        has_sent_upgrade: Whether the gateway may have opened the last WebSocket that was requested.
-        redactor: Knows every secret that was sent to the gateway.
+        has_sent_upgrade: Whether the latest upgrade request was sent, so the gateway may have opened the socket.
+        redactor: Redacts the secrets sent to the gateway.
     """
 
     def __init__(
@@ -141,10 +141,10 @@ class GatewayClient:
         await self._http.close()
 
     async def log_in(self, path: str) -> LoginResponse:
-        """Send the endpoint's username and password, and return the new token.
+        """Log in with the endpoint's username and password, and return the new token.
 
-        If a proxy blocks this machine, later calls test for that first and do not send the password while the block
-        lasts, so that retries cannot lock the account.
+        If a proxy is blocking the client, later calls probe first and withhold the password until the block is lifted,
+        so that retries cannot lock the account.
 
         Args:
             path: The URL path, such as "/api/v1/auth/login".
@@ -181,8 +181,8 @@ class GatewayClient:
 
         Args:
             call: The resource to get.
-            token: The bearer token; "" for none.
-            histogram: The name of a single metric to request from `RestCall.METRICS`; None for the whole resource.
+            token: The bearer token, or "".
+            histogram: The name of a single metric to request from `RestCall.METRICS`, or None for the whole resource.
 
         Raises:
             CallError: No response arrived, the response is too large, or the token has invalid characters.
@@ -229,12 +229,12 @@ class GatewayClient:
 
         Args:
             token: The bearer token.
-            since_ns: The start.
-            until_ns: The end, at most `MAX_RECORDING_NS` later.
+            since_ns: Start of the range.
+            until_ns: End of the range, at most `MAX_RECORDING_NS` after the start.
             path: The file to create or replace. A failure can leave it incomplete.
 
         Returns:
-            False if nothing was recorded in that range. No file is written then.
+            True if the file was written, or False if nothing was recorded in the range.
 
         Raises:
             CallError: The request failed, or the response exceeds `MAX_RECORDING_BYTES`.
@@ -244,7 +244,7 @@ class GatewayClient:
             first = await anext(chunks, None)
             if first is None:
                 return False
-            # A new file, so that no link is followed.
+            # Always create a new file, to avoid following a link.
             await asyncio.to_thread(path.unlink, missing_ok=True)
             with path.open("xb") as file:
                 file.write(first)
@@ -272,8 +272,8 @@ class GatewayClient:
         """Open the gateway's WebSocket, which the caller must close.
 
         Args:
-            token: The bearer token; "" for none.
-            since: The `ResumeCursor`, as text, after which to resume; "" not to resume.
+            token: The bearer token, or "".
+            since: Serialized `ResumeCursor` to resume from, or "" to start a new stream.
 
         Raises:
             CallError: The connection or the upgrade failed, or the token has invalid characters.
@@ -299,18 +299,18 @@ class GatewayClient:
             text = await read_body(response, _MAX_BODY_BYTES)
         token = decode_as(LoginResponse, text)
         if isinstance(token, Malformed):
-            # The message does not quote the response, which may contain a token anyway.
+            # Do not quote the response: even a malformed one may contain a token.
             intercepted = self._http.find_interception(response, text.decode("utf-8", "replace"))
             raise CallError(intercepted or Failure(Cause.NOT_HELIOS, f"{path}: not a login response"))
         if not (token.token and token.token.isascii() and token.token.isprintable()):
             raise CallError(Failure(Cause.NOT_HELIOS, f"{path}: the response contains no usable token"))
-        # A socket can outlast any number of tokens.
+        # Register the socket's token again, since a socket can outlive any number of renewals.
         for secret in (self._socket_token, token.token, token.refresh_token or ""):
             self.redactor.remember(secret)
         return token
 
     def _checked_token(self, token: str) -> str:
-        """Return the token if it is valid in a header, and remember it as a secret. Raises `CallError`."""
+        """Register the token for redaction and return it. Raise `CallError` if it is not a valid header value."""
         if not (token.isascii() and token.isprintable()):
             raise CallError(Failure(Cause.BAD_CREDENTIALS, "the token contains invalid characters"))
         self.redactor.remember(token)
@@ -319,13 +319,13 @@ class GatewayClient:
     async def _raise_for_status(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Raise `CallError` for an error or a redirect, with the server's message, which aiohttp would discard."""
+        """Raise `CallError` on errors and redirects, preserving the server's message, which aiohttp would discard."""
         response = await send(request)
         transport = None if response.connection is None else response.connection.transport
         if response.status == HTTPStatus.SWITCHING_PROTOCOLS and transport and self._on_bytes:
             transport.set_protocol(_CountingProtocol(transport.get_protocol(), self._on_bytes))
 
-        # The response to a login is judged by its body.
+        # Login responses are validated by their body instead.
         is_page = request.method == hdrs.METH_GET and is_web_page(response.headers, "")
         if response.status in {101, 204} or (response.status == 200 and not is_page):
             return response
@@ -334,7 +334,7 @@ class GatewayClient:
         raise CallError(self._failure_of(response, body))
 
     def _failure_of(self, response: aiohttp.ClientResponse, body: str) -> Failure:
-        """Return the failure for an unexpected response. If that is a web page, the failure has its title."""
+        """Convert an unexpected response to a `Failure`, including the page title for HTML responses."""
         status = response.status
         is_login = response.method == hdrs.METH_POST
         wait_s = parse_retry_after(response.headers)
@@ -345,7 +345,7 @@ class GatewayClient:
 
         if (failure := self._http.find_interception(response, body)) is not None:
             if is_login and status in _LOGIN_REJECTED:
-                # The page can replace the gateway's own refusal, and retries could lock the account.
+                # The page may mask a rejection by the gateway itself, and retries could lock the account.
                 failure = Failure(Cause.BAD_CREDENTIALS, failure.detail, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
             return replace(failure, retry_after_s=wait_s)
         if status == 200:
@@ -376,7 +376,7 @@ class GatewayClient:
 
 @asynccontextmanager
 async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
-    """Log in to a gateway, to download parts of its recording within the `async with` block.
+    """Log in to a gateway and yield a function that downloads parts of its recording.
 
     Yields:
         `download(since_ns, until_ns, path)`, which writes a time range to a file. It returns False if nothing was
@@ -395,7 +395,7 @@ async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
         except CallError as error:
             if error.failure.cause is not Cause.BAD_CREDENTIALS or not endpoint.credentials.has_login:
                 raise
-        # A long download outlasts its token.
+        # The token may expire during a long download.
         token = await _sign_in(gateway, endpoint)
         return await gateway.download_recording(token, since_ns, until_ns, path)
 
@@ -423,7 +423,7 @@ def _authorization(token: str) -> dict[str, str] | None:
 
 
 def _failure_of_status(status: int, body: str) -> Failure:
-    """Return the failure for an HTTP error status. `body` is the text of the response."""
+    """Convert an HTTP error status and its response body to a `Failure`."""
     # Some servers repeat the status in the text, like the Go gateway's "404 page not found".
     text = detail_of(body).removeprefix(str(status)).lstrip(" :")
     cause = _CAUSES_BY_STATUS.get(status)

@@ -1,7 +1,7 @@
-"""One session's connection as a pure state machine: `step(input, now) -> effects`, and a deadline for the next step.
+"""Sans-I/O state machine for a gateway connection: `step(input, now) -> effects`, plus a deadline for the next step.
 
-It has no clock, socket or event loop; `session.py` drives it. There is at most one WebSocket and one REST request at a
-time. Which failures are retried, and when, is in `retry.py`.
+`session.py` supplies the clock, sockets and event loop. At most one WebSocket and one REST request are active at a
+time. The retry policy is in `net/retry.py`.
 """
 
 import random
@@ -53,11 +53,11 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 STABLE_S: Final = 30.0
-"""After working for this long, even a failure that is costly to repeat counts as the first."""
+"""Connection age after which the backoff is reset, even for failures that are costly to repeat."""
 SOCKET_RETRY_S: Final = 60.0
-"""While polling over REST, the session tries the WebSocket this often."""
+"""Interval between WebSocket attempts while falling back to REST polling."""
 MAX_FAILED_POLLS: Final = 3
-"""After this many failed status polls in a row, the connection is lost."""
+"""Number of consecutive failed status polls after which the connection is considered lost."""
 
 _CONNECTED_OR_CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE})
 _COSTLY: Final = frozenset({Cause.MESSAGE_TOO_BIG, Cause.TOO_SLOW, Cause.TOO_MANY, Cause.LOGIN_EXPIRED})
@@ -68,26 +68,26 @@ _NO_CALLS: Final[frozenset[RestCall]] = frozenset()
 
 
 class Connection:
-    """The state of one session's connection.
+    """Sans-I/O state machine for one session's login, WebSocket, polling and reconnection.
 
-    Call `step` for everything that happens, and when `deadline_ns` has passed, and carry out its effects in order.
-    Inputs from an older socket or request are ignored.
+    Call `step` for every input and whenever `deadline_ns` passes, then execute the returned effects in order. Inputs
+    from superseded sockets and requests are ignored.
 
     Args:
-        rng: The source of jitter for the backoff.
+        rng: Source of backoff jitter.
         topics: The initial subscription.
-        token: The token that the user supplied; "" for none.
-        has_login: Whether there is a username with which to fetch tokens.
-        opaque_token_life_s: The assumed lifetime of a fetched token whose expiry is unknown.
+        token: User-supplied token, or "".
+        has_login: Whether login credentials are available for fetching tokens.
+        opaque_token_life_s: Assumed lifetime of a fetched token whose expiry is unknown.
         may_send_secrets: If False, `Connect` is rejected with `Cause.PLAIN_TEXT`.
-        login_path: A URL path to try before the known login paths; "" for none.
-        epoch: The number of an earlier session's last WebSocket, from which counting continues.
+        login_path: A URL path to try before the known login paths, or "".
+        epoch: The previous session's last epoch, from which numbering continues.
 
     Attributes:
-        epoch: The number of the current or last WebSocket.
+        epoch: Sequence number of the current or most recent WebSocket.
         topics: The current subscription.
         phase: The current phase.
-        has_worked: Whether data was ever received.
+        has_worked: Whether data has ever been received.
     """
 
     def __init__(
@@ -107,7 +107,7 @@ class Connection:
         self.epoch = epoch
         self.has_worked = False
         self._effects: list[Effect] = []
-        self._reason = Failure(Cause.NONE)  # why the connection is in this phase
+        self._reason = Failure(Cause.NONE)  # reason for the current phase
         self._working_since_ns = 0
         self._backoff = Backoff(rng)
 
@@ -115,23 +115,23 @@ class Connection:
         self._may_send_secrets = may_send_secrets
         self._tokens = Tokens(token, has_login=has_login, opaque_life_s=opaque_token_life_s)
         self._authenticator = Authenticator(self._tokens, login_path)
-        self._rejected_login: Failure | None = None  # since the last token
+        self._rejected_login: Failure | None = None  # cleared when a token is received
         self._has_retried_login = False
         self._has_renewed_expired_login = False
         self._has_renewed_for_read = False
 
         self.topics = topics
         self._socket: SocketLiveness | None = None
-        self._cursor: ResumeCursor | None = None  # where the last WebSocket ended, to resume there
+        self._cursor: ResumeCursor | None = None  # resume position from the previous WebSocket
         self._socket_retry_ns = 0
 
         self._scheduler = PollScheduler()
-        self._socket_failure: Failure | None = None  # set while a REST request finds out whether a proxy is the cause
+        self._socket_failure: Failure | None = None  # set during the REST probe for a blocking proxy
         self._failed_polls = 0
         self._too_large: dict[RestCall, Failure] = {}
 
     def step(self, event: Input, now_ns: EpochNs) -> tuple[Effect, ...]:
-        """Handle one input without any I/O, and return the effects for the caller to carry out in order.
+        """Process one input and return the effects that the caller must execute, in order. Performs no I/O.
 
         `now_ns` is the current time, and must never decrease.
         """
@@ -166,11 +166,10 @@ class Connection:
         return effects
 
     def accept_frame(self, epoch: int, now_ns: EpochNs) -> bool:
-        """Return whether to use a frame from the WebSocket numbered `epoch`. Call it for each received frame.
+        """Register a frame from the WebSocket identified by `epoch`, and return whether to process it.
 
-        An accepted frame restarts the receive timeout. Frames of an older or unwanted socket are not accepted.
-
-        `now_ns` is the current time, by the same clock as in `step`.
+        Call this for every frame. Accepted frames reset the receive timeout; frames from superseded or abandoned
+        sockets are rejected. `now_ns` must come from the same clock as in `step`.
         """
         socket = self._socket
         if socket is None or socket.epoch != epoch or socket.is_unwanted:
@@ -179,25 +178,25 @@ class Connection:
         return True
 
     def accept_bytes(self, size: int, now_ns: int) -> bool:
-        """Note that `size` bytes arrived on the WebSocket at `now_ns`. Return whether `step` has to announce that."""
+        """Record `size` received bytes, and return whether `step` must be called to report a slow link."""
         if self._socket is None:
             return False
         self._socket.on_bytes(size, now_ns)
         return self._socket.is_slow and self.phase is Phase.LIVE and self._reason != _SLOW
 
     def is_current(self, epoch: int) -> bool:
-        """Return whether the WebSocket numbered `epoch` is still in use, so that frames can be sent."""
+        """Return whether the WebSocket identified by `epoch` is still in use."""
         socket = self._socket
         return socket is not None and socket.epoch == epoch and not socket.is_unwanted
 
     @property
     def token(self) -> str:
-        """Return the present token, "" if there is none."""
+        """The current access token, or "" if there is none."""
         return self._tokens.token
 
     @property
     def deadline_ns(self) -> EpochNs | None:
-        """The time at which to call `step` with `Wake`; None if no timer is running. Read it after each step."""
+        """Time at which to call `step` with `Wake`, or None if no timer is running. May change after each step."""
         deadlines: list[int] = []
         if self.phase is Phase.BACKOFF:
             deadlines.append(self._backoff.retry_ns)
@@ -216,7 +215,7 @@ class Connection:
     def _renew_ns(self) -> int | None:
         return self._tokens.renew_ns if self.phase in RECEIVING and not self._authenticator.is_busy else None
 
-    # Commands of the user
+    # User commands
 
     def _handle_command(self, command: Connect | Disconnect | SetSubscription | Poll, now_ns: int) -> None:
         match command:
@@ -278,7 +277,7 @@ class Connection:
         if self.phase is Phase.AUTHENTICATING:
             self._enter_connecting(Cause.NONE)
         elif self.phase in RECEIVING:
-            self._set_phase(self.phase, self._reason)  # announces when the new token expires
+            self._set_phase(self.phase, self._reason)  # publish the new token's expiry
 
     def _on_login_failed(self, number: int, failure: Failure, now_ns: int) -> None:
         if not self._authenticator.is_current(number):
@@ -379,7 +378,7 @@ class Connection:
         self._emit(Send(socket.epoch, PING_FRAME))
 
     def _socket_of(self, epoch: int) -> SocketLiveness | None:
-        """Return the socket if it has this epoch; None for a late input from an older one."""
+        """Return the current socket, or None if `epoch` refers to a superseded socket."""
         socket = self._socket
         return None if socket is None or socket.epoch != epoch else socket
 
@@ -435,7 +434,7 @@ class Connection:
             self._emit(self._authenticator.fetch_token())
 
     def _announce_missing_data(self) -> None:
-        """While the WebSocket works, announce which data is missing or late, and why."""
+        """Report any missing or delayed data, and its cause, while the WebSocket is live."""
         if self.phase is not Phase.LIVE:
             return
         missing = ", ".join(BODY_TYPES[call.source].replace("_", " ") for call in self._scheduler.denied)
@@ -493,7 +492,7 @@ class Connection:
             self._back_off(failure, now_ns)
 
     def _may_log_in_again(self, cause: Cause, now_ns: int) -> bool:
-        """Return False if the last login already brought a token that was rejected, or that expired early."""
+        """Return whether to retry the login. False if the last retry's token was also rejected or expired early."""
         if cause is Cause.BAD_CREDENTIALS:
             return not self._has_retried_login
         return not self._has_renewed_expired_login or self._is_stable(now_ns)

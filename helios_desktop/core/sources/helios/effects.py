@@ -1,4 +1,4 @@
-"""The inputs and effects of `Connection.step`: what happens to a connection, and what the session must do."""
+"""Input and effect types for the `Connection` state machine."""
 
 import re
 from dataclasses import dataclass, field
@@ -13,17 +13,17 @@ from helios_protocol.json_codec import decode_as
 from helios_protocol.topics import Topic
 
 _BOOT: Final = re.compile(r"[0-9A-Za-z_-]{1,64}", re.ASCII)
-"""The boot ID is sent back in a query, which must stay short and plain whatever a server sends."""
+"""Pattern for a valid boot ID. The ID is untrusted and is echoed in a query string, so it must be short and simple."""
 _MAX_SEQ: Final = 10**18
 
 
 @dataclass(frozen=True, slots=True)
 class ResumeCursor:
-    """A position in the numbered messages of the demo gateway, from which the next connection can resume.
+    """Position in the demo gateway's message sequence, used to resume after a reconnect.
 
     Attributes:
         boot: The ID of the gateway's process.
-        seq: The number of the last message received from that process.
+        seq: Sequence number of the last message received from that process.
     """
 
     boot: str
@@ -34,9 +34,9 @@ class ResumeCursor:
 
 
 def parse_resume_cursor(text: str) -> ResumeCursor | None:
-    """Return the cursor from the `boot` and `seq` of a message's JSON text.
+    """Extract the resume cursor from a JSON message's `boot` and `seq` fields.
 
-    The result is None if they are invalid or missing, as in messages of the Go gateway.
+    Returns None if they are invalid or missing, as they are in Go gateway messages.
     """
     cursor = decode_as(ResumeCursor, text)
     return (
@@ -51,31 +51,31 @@ def parse_resume_cursor(text: str) -> ResumeCursor | None:
 
 @dataclass(frozen=True, slots=True)
 class Connect:
-    """The input for `Connection.step` to connect now, even during a backoff or after the server's rejection.
+    """Input: connect immediately, even during backoff or after a rejection.
 
-    This input has no effect while connected or connecting.
+    Does not interrupt an existing connection or attempt.
     """
 
 
 @dataclass(frozen=True, slots=True)
 class Disconnect:
-    """Disconnect, and stay offline until `Connect`."""
+    """Input: disconnect and stay offline until the next `Connect`."""
 
 
 @dataclass(frozen=True, slots=True)
 class SetSubscription:
-    """Subscribe to exactly these topics, now and after every reconnect."""
+    """Input: replace the subscribed topics. The subscription persists across reconnects."""
 
     topics: frozenset[Topic]
 
 
 @dataclass(frozen=True, slots=True)
 class Poll:
-    """Poll exactly these REST resources while the connection is live or polling.
+    """Input: set the REST resources to poll while the connection is live or polling.
 
     Attributes:
-        calls: The resources; empty to stop polling.
-        histograms: The custom metrics that are also requested by name, in turn with `RestCall.METRICS` itself.
+        calls: Resources to poll. An empty set stops polling.
+        histograms: Custom metrics to request by name, in rotation with `RestCall.METRICS`.
     """
 
     calls: frozenset[RestCall]
@@ -84,12 +84,12 @@ class Poll:
 
 @dataclass(frozen=True, slots=True)
 class Wake:
-    """The input for `Connection.step` when `Connection.deadline_ns` has passed."""
+    """Input: `Connection.deadline_ns` has passed."""
 
 
 @dataclass(frozen=True, slots=True)
 class TokenReceived:
-    """The input for `Connection.step` when the `LogIn` or `Refresh` with this `number` has succeeded."""
+    """Input: the `LogIn` or `Refresh` request identified by `number` succeeded."""
 
     number: int
     answer: LoginResponse
@@ -97,7 +97,7 @@ class TokenReceived:
 
 @dataclass(frozen=True, slots=True)
 class LoginFailed:
-    """The input for `Connection.step` when the `LogIn` or `Refresh` with this `number` has failed."""
+    """Input: the `LogIn` or `Refresh` request identified by `number` failed."""
 
     number: int
     failure: Failure
@@ -105,12 +105,12 @@ class LoginFailed:
 
 @dataclass(frozen=True, slots=True)
 class ReadEnded:
-    """A REST request ended.
+    """Input: a REST request completed or failed.
 
     Attributes:
         number: The request's `StartRead.number`.
-        status: The HTTP status; None if there was no response.
-        failure: None if the request succeeded.
+        status: The HTTP status, or None if there was no response.
+        failure: The error, or None if the request succeeded.
     """
 
     number: int
@@ -120,16 +120,16 @@ class ReadEnded:
 
 @dataclass(frozen=True, slots=True)
 class SocketOpened:
-    """The input for `Connection.step` when a WebSocket has opened. `epoch` is its number from `OpenSocket`."""
+    """Input: the WebSocket identified by `epoch` has opened."""
 
     epoch: int
 
 
 @dataclass(frozen=True, slots=True)
 class FirstFrame:
-    """The input for `Connection.step` when a WebSocket has delivered its first frame.
+    """Input: the WebSocket identified by `epoch` has received its first frame.
 
-    `epoch` is the socket's number from `OpenSocket`. Later frames go to `Connection.accept_frame`.
+    Later frames are only reported through `Connection.accept_frame`.
     """
 
     epoch: int
@@ -137,12 +137,12 @@ class FirstFrame:
 
 @dataclass(frozen=True, slots=True)
 class SocketClosed:
-    """The WebSocket of this epoch closed, or could not be opened. Follows each `OpenSocket` exactly once.
+    """Input: a WebSocket closed or failed to open. Sent exactly once per `OpenSocket`.
 
     Attributes:
         epoch: The socket's `OpenSocket.epoch`.
-        failure: Why the socket closed or did not open.
-        last: The position of the last accepted message; None if there was none, or it has no number.
+        failure: The close reason or connection error.
+        last: The position of the last accepted message, or None if there was none or it had no sequence number.
     """
 
     epoch: int
@@ -170,7 +170,7 @@ Input = (
 
 @dataclass(frozen=True, slots=True)
 class LogIn:
-    """Asks the caller of `Connection.step` to log in.
+    """Effect: log in with the username and password.
 
     Attributes:
         number: Identifies the request in `TokenReceived` or `LoginFailed`, which must follow within a bounded time.
@@ -183,7 +183,7 @@ class LogIn:
 
 @dataclass(frozen=True, slots=True)
 class Refresh:
-    """Asks the caller of `Connection.step` to exchange `refresh_token` for a new access token.
+    """Effect: exchange `refresh_token` for a new access token.
 
     `TokenReceived` or `LoginFailed` with the same `number` must follow within a bounded time.
     """
@@ -194,20 +194,20 @@ class Refresh:
 
 @dataclass(frozen=True, slots=True)
 class CancelLogin:
-    """Cancel the login or refresh with this number. A response that still arrives is ignored."""
+    """Effect: cancel the login or refresh identified by `number`. A late response is ignored."""
 
     number: int
 
 
 @dataclass(frozen=True, slots=True)
 class StartRead:
-    """Send a REST request with this token. `ReadEnded` must follow within a bounded time.
+    """Effect: send a REST request. `ReadEnded` must follow within a bounded time.
 
     Attributes:
         number: Identifies the request in `ReadEnded` and `CancelRead`.
         call: The resource to get.
-        token: The bearer token; "" for none.
-        histogram: The name of a single metric to request; None for the whole resource.
+        token: The bearer token, or "".
+        histogram: The name of a single metric to request, or None for the whole resource.
     """
 
     number: int
@@ -217,27 +217,27 @@ class StartRead:
 
     @property
     def source(self) -> str:
-        """The `Observation.source` under which the response is recorded. It names the resource, and any histogram."""
+        """The `Observation.source` for the response, identifying the resource and any histogram."""
         return HISTOGRAM_SOURCE + quote(self.histogram, safe="") if self.histogram else self.call.source
 
 
 @dataclass(frozen=True, slots=True)
 class CancelRead:
-    """Cancel the REST request with this number. A response that still arrives is ignored."""
+    """Effect: cancel the REST request identified by `number`. A late response is ignored."""
 
     number: int
 
 
 @dataclass(frozen=True, slots=True)
 class OpenSocket:
-    """Open a WebSocket. `SocketOpened` and later `SocketClosed` must follow, or `SocketClosed` alone.
+    """Effect: open a WebSocket. `SocketClosed` must eventually follow, preceded by `SocketOpened` on success.
 
-    This is never cancelled: the gateway may already have opened the socket, and can die if it is closed that early.
+    Never cancelled, because the gateway may already have opened the socket and can crash if it is closed too early.
 
     Attributes:
-        epoch: The number that identifies the new socket in later inputs and effects.
-        token: The bearer token; "" for none.
-        since: Where to resume; None if the gateway does not number its messages, since it must not be asked then.
+        epoch: Identifies the new socket in later inputs and effects.
+        token: The bearer token, or "".
+        since: Resume position. Must be None for gateways that do not send sequence numbers.
     """
 
     epoch: int
@@ -247,14 +247,14 @@ class OpenSocket:
 
 @dataclass(frozen=True, slots=True)
 class CloseSocket:
-    """Close the WebSocket that `OpenSocket` numbered `epoch`. `SocketClosed` must follow within a bounded time."""
+    """Effect: close the WebSocket identified by `epoch`. `SocketClosed` must follow within a bounded time."""
 
     epoch: int
 
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """Asks the caller of `Connection.step` to send a text frame over the WebSocket numbered `epoch`."""
+    """Effect: send a text frame on the WebSocket identified by `epoch`."""
 
     epoch: int
     text: str
@@ -262,7 +262,7 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class Announce:
-    """Report a change of the connection to the monitor."""
+    """Effect: report a connection state change to the monitor."""
 
     change: ConnectionChange
 

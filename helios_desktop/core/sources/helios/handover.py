@@ -1,4 +1,4 @@
-"""Joins the messages of two sockets into one stream, when a session moves to a socket with a renewed token. Pure."""
+"""Merge the old and new WebSocket streams while switching sockets after a token renewal. Performs no I/O."""
 
 from collections import defaultdict
 from typing import Final, NamedTuple
@@ -11,13 +11,20 @@ from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 MAX_WAITING_BYTES: Final = 16 * 1024 * 1024
 _OVERHEAD_BYTES: Final = 256
 _MAX_LAG_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
-"""One socket is assumed to be at most this far behind the other."""
+"""Maximum assumed lag between the two sockets."""
 _STATES: Final = (Status, Latency, Uptime, CustomMetrics)
-"""A gateway may make these for each socket on its own, so that they differ. An older one would turn back the state."""
+"""Message types that carry full state.
+
+A gateway may generate these per socket, so the copies can differ, and applying an older one would roll back the state.
+"""
 
 
 class _Message(NamedTuple):
-    """`sent_ns` is by the gateway's clock, 0 if unknown. It may have only whole seconds; `number` is the arrival."""
+    """Ordering and deduplication key for a message.
+
+    `sent_ns` is the gateway's timestamp (0 if unknown), which may have only one-second resolution. `number` is the
+    arrival order.
+    """
 
     sent_ns: int
     number: int
@@ -28,9 +35,9 @@ class _Message(NamedTuple):
 class Handover:
     """Merges the messages of an old WebSocket and its replacement, without duplicates.
 
-    Pass on the old socket's messages, and buffer the new socket's with `add_new`, until `add_old` returns True. Then
-    call `switch`, and filter later messages with `is_new`. A message of the new socket is dropped if the old socket has
-    delivered or overtaken it.
+    Forward messages from the old socket, and buffer messages from the new one with `add_new`, until `add_old` returns
+    True. Then call `switch`, and filter later messages with `is_new`. A message from the new socket is dropped if the
+    old socket has already delivered it or a newer message.
 
     Attributes:
         waiting_bytes: The approximate memory size of the buffered messages.
@@ -41,15 +48,15 @@ class Handover:
         self._count = 0
         self._waiting: list[tuple[_Message, str]] = []
         self._delivered: defaultdict[int, list[int]] = defaultdict(list)  # `sent_ns` by `content`
-        self._last = _Message(0, 0, Pong, 0)  # of the old socket
+        self._last = _Message(0, 0, Pong, 0)  # latest message from the old socket
         self._until_ns = 0
 
     def add_old(self, text: str, now_ns: EpochNs) -> bool:
-        """Remember a message of the old socket, so that its duplicate from the new socket is dropped.
+        """Record a message from the old socket, so that its duplicate from the new socket is dropped.
 
         Args:
-            text: The message's JSON, which the caller still has to pass on.
-            now_ns: The current time, by the same clock in all calls.
+            text: The message's JSON, which the caller must still forward.
+            now_ns: The current time, from the same clock in all calls.
 
         Returns:
             True if it is time to `switch`: the old socket has caught up with the new socket, or has taken too long.
@@ -68,34 +75,34 @@ class Handover:
         """Buffer the JSON `text` of a message from the new socket until `switch`."""
         message = self._read(text)
         if not self._waiting:
-            # A gateway greets a socket with its state, which can be older than all that the old socket brought since.
+            # The gateway's initial state message may be older than everything the old socket has delivered since.
             message = message._replace(number=0)
             self._until_ns = now_ns + _MAX_LAG_NS
         self._waiting.append((message, text))
         self.waiting_bytes += len(text) + _OVERHEAD_BYTES
 
     def switch(self, now_ns: EpochNs) -> list[str]:
-        """Switch to the new socket. Return its buffered messages, without pongs, duplicates and outdated messages."""
+        """Switch to the new socket and return its buffered messages, except pongs, duplicates and stale messages."""
         waiting = self._waiting
         self._waiting = []
         self._until_ns = now_ns + _MAX_LAG_NS
         return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
 
     def is_new(self, text: str, now_ns: EpochNs) -> bool:
-        """Return whether to pass on a message that the new socket delivers after `switch`.
+        """Return whether to forward a message received on the new socket after `switch`.
 
-        Call it once per message, with its JSON `text`. Duplicates and outdated messages return False, but only for
-        `RECEIVE_TIMEOUT_S` after the switch.
+        Call this once per message. Duplicate and stale messages are only filtered for `RECEIVE_TIMEOUT_S` after the
+        switch.
         """
         return now_ns > self._until_ns or self._take(self._read(text))
 
     def _take(self, message: _Message) -> bool:
         twins = self._delivered.get(message.content, [])
         for index, sent_ns in enumerate(twins):
-            if abs(sent_ns - message.sent_ns) <= NS:  # a gateway may read its clock for each socket
+            if abs(sent_ns - message.sent_ns) <= NS:  # a gateway may timestamp each copy separately
                 del twins[index]
                 if message.content == self._last.content and not twins:
-                    self._last = self._last._replace(sent_ns=0, number=0)  # all that follows is newer
+                    self._last = self._last._replace(sent_ns=0, number=0)  # all later messages are newer
                 return False
         if message.kind in _STATES:
             return (message.sent_ns, message.number) > (self._last.sent_ns, self._last.number)

@@ -1,12 +1,11 @@
-"""Decodes message bodies that are not strictly in the documented form.
+"""Lenient decoding of message bodies that deviate from the documented format.
 
-There are two forms, which are distinguished by their fields alone: the documented API, and the Go gateway's
-(wire.md §3 has the differences). Each function here returns the documented form, and raises `UnreadableError` if
-a required field cannot be decoded.
+Two dialects are supported and are distinguished only by their fields: the documented API and the Go gateway's format
+(see wire.md §3 for the differences). The decoding functions normalize both to the documented format, and raise
+`UnreadableError` if a required field is invalid.
 
-`PartialDecoder` decodes as much of a value as possible. An optional part that has a wrong type or exceeds its limit is
-left out and recorded. Null means unknown. A number may be written as a string, an integer as a float, and a node id
-as an integer. True is no number.
+`PartialDecoder` skips and records optional fields that have the wrong type or exceed a limit. Null means unknown.
+Numbers may be sent as strings, integers as floats, and node IDs as integers. Booleans are not accepted as numbers.
 """
 
 import re
@@ -62,7 +61,7 @@ from helios_protocol.timestamps import NS_PER_MS, parse_duration
 
 MAX_UNREAD: Final = 20
 _MAX_NAME_IN_PATH: Final = 60
-"""A path shows only this many characters of a name, because a name can be megabytes long."""
+"""Length to which keys are truncated in field paths, since a key may be megabytes long."""
 
 _NUMBER: Final = re.compile(r"-?\d{1,30}(\.\d{1,30})?([eE][-+]?\d{1,2})?", re.ASCII)
 
@@ -70,32 +69,32 @@ T = TypeVar("T")
 
 
 class UnreadableError(Exception):
-    """A required field could not be decoded; the message names it."""
+    """Raised when a required field cannot be decoded. The message names the field."""
 
 
 _type_info: Final[Callable[[Any], Type]] = cache(msgspec.inspect.type_info)
 
 
 class PartialDecoder:
-    """Converts parsed JSON to typed values with `read`, leaving out invalid optional parts. Use one per message.
+    """Converts parsed JSON to typed values, skipping invalid optional fields. Use one instance per message.
 
     Attributes:
-        unread: Paths of the parts that had a wrong type or were too large, and were left out; at most `MAX_UNREAD`.
+        unread: Paths of up to `MAX_UNREAD` fields that were skipped because of their type or size.
     """
 
     def __init__(self) -> None:
         self.unread: list[str] = []
 
     def read(self, value: object, kind: type[T], path: str = "data") -> T:
-        """Decode as much of a value as possible, and add the paths of invalid optional parts to `unread`.
+        """Decode as much of a value as possible, and add the paths of invalid optional fields to `unread`.
 
         Args:
             value: Parsed JSON.
             kind: The msgspec type to convert to.
-            path: The place of `value` in its message, for errors and `unread`.
+            path: Location of `value` in its message, for errors and `unread`.
 
         Raises:
-            UnreadableError: A required part is missing or invalid.
+            UnreadableError: A required field is missing or invalid.
         """
         try:
             return msgspec.convert(value, kind)
@@ -104,7 +103,7 @@ class PartialDecoder:
             return read
 
     def note(self, path: str) -> None:
-        """Add the path of an invalid part, such as "data.peers", to `unread`, unless that has `MAX_UNREAD` entries."""
+        """Record the path of an invalid field, such as "data.peers", unless `unread` is full."""
         if len(self.unread) < MAX_UNREAD:
             self.unread.append(path)
 
@@ -121,7 +120,7 @@ class PartialDecoder:
                 return _number(number, path, is_whole=isinstance(kind, IntType))
             case StructType() if isinstance(value, dict):
                 try:
-                    return msgspec.convert(value, kind.cls)  # most parts are valid, and this is fast
+                    return msgspec.convert(value, kind.cls)  # fast path: most values are valid
                 except msgspec.ValidationError:
                     return self._struct(value, kind, path)
             case DictType() if isinstance(value, dict):
@@ -220,14 +219,14 @@ def status_of(data: Any, decoder: PartialDecoder) -> Status:
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` is not an object, or has neither `node.id` nor `node_id`.
     """
     value = _with_text_ids(_object(data))
     parts = {
-        "peers": [] if value.get("peers", ()) is None else value.get("peers"),  # Go writes an empty list as null
+        "peers": [] if value.get("peers", ()) is None else value.get("peers"),  # Go serializes an empty list as null
         "uptime_stats": _with_uptime_ms(value.get("uptime_stats")),
         "snapshot": _with_has_snapshot(value.get("snapshot")),
         "custom_metrics": _table(value.get("custom_metrics") or None),
@@ -245,7 +244,7 @@ def state_change_of(data: Any, decoder: PartialDecoder) -> StateChange:
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` has no valid `new_state`.
@@ -259,7 +258,7 @@ def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: The kind of change or another required field is missing or invalid.
@@ -272,11 +271,11 @@ def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
 
 
 def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
-    """Decode latency by kind of RPC, by peer, or in the REST form. Null (Raft is disabled) gives no peers.
+    """Decode latency in per-RPC, per-peer or REST format. Null (Raft disabled) yields no peers.
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` has none of these forms.
@@ -304,7 +303,7 @@ def uptime_of(data: Any, decoder: PartialDecoder) -> Uptime:
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` has neither form.
@@ -320,7 +319,7 @@ def uptime_history_of(data: Any, decoder: PartialDecoder) -> UptimeHistory:
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` is not an object with `events`, `recent_sessions` or `stats`.
@@ -336,7 +335,7 @@ def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` has neither form.
@@ -354,7 +353,7 @@ def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` has neither form.
@@ -374,7 +373,7 @@ def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
 
 
 def _flat_metrics(value: dict[str, Any]) -> Iterator[tuple[str, Any]]:
-    """Yield each metric under its name and labels, as Prometheus writes them. A name may have a list of metrics."""
+    """Yield (name, metric) pairs, with Prometheus-style labels in the name. Lists of metrics are flattened."""
     for name, entry in value.items():
         metrics = filter(None, entry) if isinstance(entry, list) else [entry]
         for metric in metrics:
@@ -386,7 +385,7 @@ def _flat_metrics(value: dict[str, Any]) -> Iterator[tuple[str, Any]]:
 
 def _has_no_value(metric: object) -> bool:
     match metric:
-        # JSON has no NaN or infinity, so servers write null, or a text as Prometheus does.
+        # JSON has no NaN or infinity, so servers send null or a Prometheus-style string.
         case None | {"type": "gauge", "value": None | "NaN" | "+Inf" | "-Inf"}:
             return True
         case _:
@@ -394,7 +393,7 @@ def _has_no_value(metric: object) -> bool:
 
 
 def _with_totals(metric: dict[str, Any]) -> dict[str, Any]:
-    """Return a copy of a metric. A distribution gets its count as its value, and its sum."""
+    """Return a copy of a metric. For a distribution, set `value` to its count and add its `sum`."""
     totals = metric["value"] if isinstance(metric.get("value"), dict) else metric
     if "count" in totals and (metric.get("type") in DISTRIBUTIONS or "value" not in totals):
         return metric | {"value": totals["count"], "sum": totals.get("sum")}
@@ -402,11 +401,11 @@ def _with_totals(metric: dict[str, Any]) -> dict[str, Any]:
 
 
 def error_of(data: Any, decoder: PartialDecoder) -> ServerError:
-    """Decode a gateway's error. The text comes from `error` or else `message`, and is cut to `MAX_TEXT` characters.
+    """Decode a gateway error from `error` or, failing that, `message`, truncated to `MAX_TEXT` characters.
 
     Args:
         data: The body as parsed JSON.
-        decoder: Collects the paths of invalid optional parts, which are left out.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: `data` is not an object.
@@ -434,16 +433,16 @@ _LENIENT: Final[dict[type[Body], Callable[[Any, PartialDecoder], Body]]] = {
     ServerError: error_of,
     Pong: lambda _data, _decoder: Pong(),
 }
-"""These bodies also arrive in another form than that of their class."""
+"""Custom decoders for bodies whose wire format may differ from their class definition."""
 
 
 def body_of(kind: type[Body], data: Any, decoder: PartialDecoder) -> Body:
-    """Decode a body of any dialect.
+    """Decode a message body in either dialect.
 
     Args:
         kind: The class of the expected body.
         data: The parsed JSON of a message's `data`, or of a REST response.
-        decoder: Collects the optional parts that could not be decoded.
+        decoder: Collects the paths of invalid optional fields, which are skipped.
 
     Raises:
         UnreadableError: A required field is missing or invalid.
@@ -469,19 +468,19 @@ def _with_text_ids(value: dict[str, Any]) -> dict[str, Any]:
 
 
 def _is_peer(value: Any) -> bool:
-    # A peer can have any name, even "peers" or "aggregated", so only its fields show what it is.
+    # A peer may be named "peers" or "aggregated", so detect peers by their fields.
     return isinstance(value, dict) and isinstance(value.get("peer_id"), str)
 
 
 def _by_id(peers: Any) -> Any:
-    """Add to each peer the id that is its key."""
+    """Copy each peer's key into its `peer_id` field."""
     if not isinstance(peers, dict):
         return peers
     return {name: {**peer, "peer_id": name} if isinstance(peer, dict) else peer for name, peer in peers.items()}
 
 
 def _is_table(value: Mapping[str, Any]) -> bool:
-    """Return whether this is a table, and not a flat map with a metric that is called "metrics" or "total_metrics"."""
+    """Return whether `value` is a metrics table, not a flat map with a metric named "metrics" or "total_metrics"."""
     metrics = value.get("metrics")
     total = value.get("total_metrics")
     if metrics is None:
@@ -490,7 +489,7 @@ def _is_table(value: Mapping[str, Any]) -> bool:
 
 
 def _table(value: Any) -> Any:
-    """Return custom metrics of either form as a table. Its total is counted if the server does not send it."""
+    """Normalize custom metrics to the table format, computing the total if the server omits it."""
     if not isinstance(value, dict):
         return value
     if not _is_table(value):
@@ -501,7 +500,7 @@ def _table(value: Any) -> Any:
 
 
 def _with_uptime_ms(value: Any) -> Any:
-    """Add `current_uptime_ms` if only its text is there."""
+    """Derive a missing `current_uptime_ms` from `current_uptime_str`."""
     if not isinstance(value, dict) or _is_number(value.get("current_uptime_ms")):
         return value
     text = value.get("current_uptime_str")
@@ -510,7 +509,7 @@ def _with_uptime_ms(value: Any) -> Any:
 
 
 def _with_has_snapshot(value: Any) -> Any:
-    """Add `has_snapshot` if only the index is there."""
+    """Derive a missing `has_snapshot` from the snapshot index."""
     if not isinstance(value, dict) or isinstance(value.get("has_snapshot"), bool):
         return value
     index = value.get("latest_snapshot_index")
@@ -518,7 +517,7 @@ def _with_has_snapshot(value: Any) -> Any:
 
 
 def _as_number(value: Any) -> int | float | None:
-    """Return a number, also if it is written as a string; None for anything else."""
+    """Convert a number or numeric string to a number. Return None for any other value."""
     if isinstance(value, str) and _NUMBER.fullmatch(value):
         return int(value) if value.lstrip("-").isdigit() else float(value)
     return value if _is_number(value) else None

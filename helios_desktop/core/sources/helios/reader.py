@@ -1,8 +1,8 @@
-"""Reads the frames and REST responses of a Helios gateway. Pure.
+"""Parse a Helios gateway's frames and REST responses into member reports. Performs no I/O.
 
-One connection keeps the order of its frames, but a gateway writes to it from several goroutines,
-so one status can overtake another. Only the demo gateway numbers its messages. For others the server's
-clock and the uptime of the node show the order.
+A connection preserves frame order, but a gateway writes from several goroutines, so statuses can arrive out of order.
+Only the demo gateway sends sequence numbers. For other gateways, order is inferred from the server timestamp and the
+node's uptime.
 """
 
 import hashlib
@@ -67,11 +67,11 @@ from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, parse_
 from helios_protocol.topics import Topic
 
 _ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
-"""A gateway sends these bodies in the order in which things happened."""
+"""Message types that are expected in chronological order."""
 MAX_REMEMBERED_PUSHES: Final = 32
 MAX_DELAY_NS: Final = 30 * NS
-"""If a server's clock went back by more than this, it was corrected: no message is delayed that long."""
-_MAX_PINGS: Final = 60  # those of five minutes
+"""Maximum plausible message delay. A larger backward jump in timestamps is treated as a clock correction."""
+_MAX_PINGS: Final = 60  # five minutes of pings
 _FIRST_ERROR_STATUS: Final = 400
 _DOCUMENTED: Final = Capabilities(dialect="documented")
 _NUMBERED: Final = Capabilities(numbers_messages=True, dialect="documented")
@@ -83,32 +83,33 @@ _GO: Final = Capabilities(
     spreads_membership=False,
     dialect="go_gateway",
 )
-"""The Go gateway pushes only two kinds of changes (wire.md §3)."""
+"""Capabilities of the Go gateway, which pushes only two kinds of change (wire.md §3)."""
 
 
 class ReaderState(Struct, frozen=True, gc=False):
-    """What is needed to read the next message of one gateway.
+    """Parser state carried between messages from one gateway.
 
     Attributes:
-        is_live: The connection is in phase `LIVE`.
-        status: The last status as it arrived; None before the first.
-        status_timestamp: The gateway's timestamp of the last status that had one, or "".
-        has_ended: The process that sent that status has ended.
-        wants_status: Statuses are subscribed to.
-        is_status_due: Statuses have been subscribed to ever since the last status.
-        boot: The ID of the gateway's process, from the envelope; None if the gateway sends none.
-        seq: The number of the last message on this connection; None if no message had one.
-        previous_seq: `seq` of the last connection, until the first message shows whether the gateway continues there.
+        is_live: Whether the connection is in phase `LIVE`.
+        status: The latest status as received, or None before the first.
+        status_timestamp: Gateway timestamp of the latest timestamped status, or "".
+        has_ended: Whether the process that sent `status` has exited.
+        wants_status: Whether the status topic is subscribed.
+        is_status_due: Whether the status topic has stayed subscribed since the latest status.
+        boot: The gateway's boot ID from the envelope, or None if it does not send one.
+        seq: Latest sequence number on this connection, if any.
+        previous_seq: The previous connection's `seq`, kept until the first message shows whether the stream resumed.
         ended_boot: `boot` of the last simulation that ended.
-        recent_pushes: The `_fingerprint` of the last pushed changes, to recognise one that arrives twice.
-        names_leader: The node has named another one as its leader.
-        is_unled: If the last status names no leader, the node has none.
-        pings_ns: When the last unanswered JSON pings were sent, oldest first.
-        rtt_ns: The round-trip time of the last answered ping; 0 before the first.
-        clock_offset_ns: The gateway's clock minus ours, from the best ping that is not refuted; None if unknown.
-        offset_error_ns: How much larger the true offset can be.
-        early_uptime: An uptime that waits for the first status of a new connection. If it came from another node, it
-            would look like a restart.
+        recent_pushes: Fingerprints of recently pushed changes, for deduplication.
+        names_leader: Whether the node has ever reported another node as its leader.
+        is_unled: Whether an absent leader ID in the latest status means that the node has no leader.
+        pings_ns: Send times of recent unanswered JSON pings, oldest first.
+        rtt_ns: Round-trip time of the latest answered ping, or 0 before the first.
+        clock_offset_ns: Best estimate of the clock offset (gateway minus local) that is consistent with later pings, or
+            None if unknown.
+        offset_error_ns: Maximum amount by which the true offset may exceed the estimate.
+        early_uptime: An uptime message deferred until a new connection's first status, because an uptime from a
+            different node would look like a restart.
     """
 
     is_live: bool = False
@@ -132,22 +133,22 @@ class ReaderState(Struct, frozen=True, gc=False):
 
     @property
     def is_go_gateway(self) -> bool:
-        """Whether the server's status has the Go gateway's form."""
+        """Whether the latest status is in the Go gateway's format."""
         return self.status is not None and self.status.node is not None
 
 
 def read(
     memory: ReaderState, report: MemberReport, observation: Observation, others: Sequence[ReaderState]
 ) -> ParseResult[ReaderState]:
-    """Decode one observation of a Helios gateway, and return the updated memory and report in a `ParseResult`.
+    """Parse one observation from a Helios gateway, and return the updated parser state and report.
 
-    Invalid input raises no exception.
+    Never raises on invalid input.
 
     Args:
-        memory: The decoder's state: `ParseResult.memory` of the previous call for this gateway, or at first `ReaderState()`.
-        report: The node's report so far.
-        observation: A frame, a REST response, a sent message or a connection change; never a tick.
-        others: The decoder's states for the cluster's other Helios gateways.
+        memory: Parser state from the previous call for this gateway, initially `ReaderState()`.
+        report: The node's current report.
+        observation: A frame, REST response, sent message or connection change. Never a tick.
+        others: Parser states of the cluster's other Helios gateways.
     """
     if observation.kind is Kind.FRAME:
         return _read_frame(memory, report, observation, others)
@@ -268,9 +269,10 @@ def _capabilities(memory: ReaderState) -> Capabilities | None:
 
 
 def _with_naming(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
-    """Decide what it means if a status names no leader. The followers of some servers never do (wire.md §4).
+    """Determine whether an absent leader ID in a status means that the node has no leader.
 
-    Until a node has named its leader, only an empty name means "no leader", and only if no other node leads that term.
+    On some servers, followers never report their leader (wire.md §4). Until some node has reported one, only an empty
+    string means "no leader", and only if no other node is the leader for that term.
     """
     if not isinstance(body, Status):
         return memory
@@ -288,12 +290,12 @@ def _with_naming(memory: ReaderState, body: Body, others: Sequence[ReaderState])
 
 
 def _fingerprint(text: str) -> str:
-    """Return a short text itself, and the hash of a long one."""
+    """Return a deduplication key: the text itself if it is short, otherwise its hash."""
     return text if len(text) <= MAX_TEXT else hashlib.sha256(text.encode(errors="replace")).hexdigest()
 
 
 def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: Observation) -> ReaderState:
-    # Without a fraction of a second, two different changes can have the same text.
+    # Without sub-second timestamps, two distinct changes may have identical text.
     if type(message.body) in PUSHED and message.seq is None and "." in message.timestamp:
         pushes = (*memory.recent_pushes, _fingerprint(observation.text))
         memory = replace(memory, recent_pushes=pushes[-MAX_REMEMBERED_PUSHES:])
@@ -307,14 +309,14 @@ def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: 
     )
 
 
-# --- Messages that are missing or stale -------------------------------------------------------------------------------
+# --- Missing and stale messages ---------------------------------------------------------------------------------------
 
 
 def _lost_before(memory: ReaderState, message: DecodedFrame) -> int | None:
-    """Return how many messages were lost before this one: None if there is no gap, 0 if their number is unknown.
+    """Return the number of messages lost before this one: None if there is no gap, or 0 if its size is unknown.
 
-    The demo gateway names the previous message in `prev`, and sends an `error` after it has dropped messages. Only that
-    says how many, because `seq` also counts the messages to other clients.
+    The demo gateway identifies the previous message in `prev`, and sends an `error` after dropping messages. Only the
+    error gives a count, because `seq` also counts messages sent to other clients.
     """
     if message.prev is None:
         return None
@@ -325,7 +327,7 @@ def _lost_before(memory: ReaderState, message: DecodedFrame) -> int | None:
 
 
 def _missed_statuses(memory: ReaderState, report: MemberReport, body: Body, observation: Observation) -> int:
-    """Estimate how many are missing. The Go gateway does not number its messages, but sends a status in each period."""
+    """Estimate the number of missed statuses from elapsed time, since the Go gateway has no sequence numbers."""
     last = report.status
     if type(body) is not Status or not (memory.is_go_gateway and memory.is_live and memory.is_status_due):
         return 0
@@ -338,7 +340,7 @@ def _missed_statuses(memory: ReaderState, report: MemberReport, body: Body, obse
 def _is_stale(memory: ReaderState, report: MemberReport, message: DecodedFrame, observation: Observation) -> bool:
     """Return whether a status or a role change is older than the last status on the same connection.
 
-    After a reconnect nothing is stale: another process may answer there, with another clock.
+    Messages are not compared across reconnects, which may reach a different process with a different clock.
     """
     body = message.body
     last = report.status
@@ -349,7 +351,7 @@ def _is_stale(memory: ReaderState, report: MemberReport, message: DecodedFrame, 
 
     before = memory.status_timestamp
     after = message.timestamp
-    # Up to the second, timestamps in UTC sort like the times.
+    # UTC timestamps sort lexicographically down to whole seconds.
     is_later_second = after.endswith("Z") and before.endswith("Z") and after[:19] > before[:19]
     if after == before or is_later_second:
         return False
@@ -359,21 +361,21 @@ def _is_stale(memory: ReaderState, report: MemberReport, message: DecodedFrame, 
         return False
 
     if isinstance(body, Status):
-        # If the server's clock was set back, the uptime still rose.
+        # Uptime keeps increasing even if the server's clock is set back.
         uptime_before_ns = _uptime_ns(memory.status)
         uptime_after_ns = _uptime_ns(body)
         if uptime_before_ns is not None and uptime_after_ns is not None:
             return uptime_after_ns <= uptime_before_ns
 
-    # A message that was overtaken arrives right behind the other one.
+    # A reordered message arrives shortly after the message that overtook it.
     is_right_behind = observation.received_ns - last.at_ns <= STATUS_PERIOD_NS // 2
     return sent_before_ns - sent_ns <= MAX_DELAY_NS and is_right_behind
 
 
 def _is_stale_response(memory: ReaderState, report: MemberReport, body: Body, observation: Observation) -> bool:
-    """Return whether a status from REST is older than the last one on the connection that is still open.
+    """Return whether a REST status is older than the latest status on the open WebSocket.
 
-    Without a connection a lower uptime means a restart, because responses arrive one at a time.
+    Without a WebSocket, responses arrive sequentially, so a lower uptime indicates a restart instead.
     """
     last = report.status
     if not isinstance(body, Status) or last is None or not memory.is_live:
@@ -381,7 +383,7 @@ def _is_stale_response(memory: ReaderState, report: MemberReport, body: Body, ob
     if last.observation.epoch != observation.epoch:
         return False
     if safe_name(body.node_id) != report.node:
-        return True  # a load balancer has passed the request to another node
+        return True  # a load balancer routed the request to another node
 
     before_ns = _uptime_ns(memory.status)
     after_ns = _uptime_ns(body)
@@ -389,7 +391,7 @@ def _is_stale_response(memory: ReaderState, report: MemberReport, body: Body, ob
 
 
 def _uptime_ns(status: Status | None) -> int | None:
-    """Return how long the node's process has been running; None if the status does not contain it."""
+    """Return the node's process uptime, or None if the status does not include it."""
     if status is None:
         return None
     if status.uptime_stats is not None:
@@ -401,10 +403,13 @@ def _uptime_ns(status: Status | None) -> int | None:
 
 
 def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[ReaderState, int | None]:
-    """Measure the round trip. Also return the part of the clock offset that it cannot explain, if there is a time.
+    """Update the round-trip time and clock offset estimates from a pong.
 
-    On a slow link several pings are under way, and some can go unanswered. A pong belongs to the last one that was sent
-    before the pong was made, or else to the oldest.
+    On a slow link, several pings may be in flight and some may go unanswered. The pong is matched to the last ping sent
+    before it was created, falling back to the oldest.
+
+    Returns:
+        The new state, and the part of the clock offset that network delay cannot explain (None without a timestamp).
     """
     server_ns = parse_timestamp(timestamp)
     old_offset_ns = memory.clock_offset_ns
@@ -421,7 +426,7 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
     if server_ns is None:
         return replace(memory, clock_offset_ns=None), None
 
-    # The pong was made at some time during the round trip, which gives a range for the offset.
+    # The pong was created during the round trip, which bounds the offset.
     lowest_ns = server_ns - now_ns
     highest_ns = lowest_ns + rtt_ns + rounding_ns
     offset_ns = lowest_ns + rtt_ns // 2
@@ -429,12 +434,12 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
     if rtt_ns < NS or not old_offset_fits:
         memory = replace(memory, clock_offset_ns=offset_ns, offset_error_ns=highest_ns - offset_ns)
 
-    unexplained_ns = min(max(lowest_ns, 0), highest_ns)  # the value of the range that is closest to 0
+    unexplained_ns = min(max(lowest_ns, 0), highest_ns)  # the value in the range closest to 0
     return memory, unexplained_ns
 
 
 def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
-    """Return the earliest time by our clock at which a message was made. On a slow link it arrives seconds later."""
+    """Return the earliest local time at which a message may have been created. Slow links can add seconds of delay."""
     if sent_ns is None or memory.clock_offset_ns is None:
         earliest_ns = now_ns - memory.rtt_ns
     else:
@@ -443,7 +448,7 @@ def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
 
 
 def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
-    """Return the gateway's clock minus ours. A delay counts as part of it, so that it does not look like silence."""
+    """Return the clock offset (gateway minus local), including network delay so that delay is not taken for silence."""
     if sent_ns is None:
         return memory.clock_offset_ns or 0
     return sent_ns - now_ns
@@ -455,7 +460,7 @@ def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
 def _apply(
     memory: ReaderState, report: MemberReport, body: Body, observation: Observation, timestamp: str
 ) -> tuple[ReaderState, MemberReport]:
-    """Apply what `body` reports about the node. `timestamp` is the gateway's own, "" for a REST response."""
+    """Apply a message body to the state and report. `timestamp` is the gateway's, or "" for a REST response."""
     match body:
         case Status():
             memory, report = _apply_status(memory, report, body, observation, timestamp)
@@ -468,7 +473,7 @@ def _apply(
             return _apply_uptime(memory, report, body, observation)
         case Latency():
             report = replace(report, latency=Sourced(body, observation))
-            # The status of a Go gateway has the contacts too, with the role and the time that they belong to.
+            # Prefer the contacts in a Go gateway status, which come with a matching role and time.
             if body.peers is not None and (memory.status is None or not latency_by_peer(memory.status)):
                 offset_ns = _offset_ns(memory, parse_timestamp(timestamp), observation.received_ns)
                 report = apply_contacts(report, body.peers, observation, offset_ns)
@@ -501,7 +506,7 @@ def _apply_status(
     if uptime_ns is not None:
         last = memory.status
         restart = None
-        # The process and the gateway's uptime tracker have different clocks, so both values must come from one.
+        # The process and the gateway's uptime tracker use different clocks, so only compare values from one source.
         if (
             last is not None
             and before.status is not None
@@ -529,7 +534,7 @@ def _apply_uptime(
     old = before.uptime
     uptime_ns = uptime.current_ns
     restart = _restart_by_sessions(before, report)
-    # The responses of a Go gateway come from another clock than its statuses, and may arrive late.
+    # A Go gateway's REST responses use a different clock from its statuses, and may arrive late.
     if uptime_ns is None or (memory.is_go_gateway and restart is None):
         return memory, report
 
@@ -539,21 +544,21 @@ def _apply_uptime(
     if report.restart is before.restart:
         return memory, report
 
-    # Only the statuses of the new process count. If there are none yet, the last status of the old process stays.
+    # Keep only statuses from the new process, or the old process's last status if there are none yet.
     statuses = tuple(status for status in report.statuses if status.at_ns >= observation.received_ns - uptime_ns)
     return replace(memory, has_ended=not statuses), replace(report, statuses=statuses or report.statuses[-1:])
 
 
 def _restart_by_uptime(old_ns: int | None, new_ns: int, last: Observation, observation: Observation) -> Restart | None:
-    """Return the restart that two uptimes show. `last` reported the old one."""
+    """Detect a restart by comparing two uptimes. `last` is the observation that reported `old_ns`."""
     if old_ns is None:
         return None
 
     elapsed_ns = observation.received_ns - last.received_ns
     if new_ns > elapsed_ns + RESTART_TOLERANCE_NS and new_ns > old_ns - 10 * NS:
-        return None  # the process already ran at the last report, which has overtaken this one
+        return None  # reordered messages: the process was already running at the last report
 
-    # After a long break, the new process may have been running longer than the old one had.
+    # After a long disconnection, the new process's uptime may already exceed the old value.
     break_ns = 0 if last.epoch == observation.epoch else elapsed_ns
     if new_ns < max(old_ns, break_ns) - RESTART_TOLERANCE_NS:
         return Restart(last.received_ns, old_ns, new_ns)
@@ -573,19 +578,19 @@ def _restart_by_sessions(before: MemberReport, after: MemberReport) -> Restart |
 def _with_start(
     report: MemberReport, uptime_ns: int, restart: Restart | None, observation: Observation
 ) -> MemberReport:
-    """Return the report with the start time of the node's process, and with the restart if that is new."""
+    """Update the report with the process start time and any newly detected restart."""
     old_start = report.started_ns
     started_ns = max(0, observation.received_ns - max(0, uptime_ns))
 
-    # A process has restarted if it started after the last connection had reported an uptime, in any kind of message.
+    # A start time later than the previous connection's last uptime report (of any type) implies a restart.
     has_reconnected = old_start is not None and old_start.observation.epoch != observation.epoch
     if restart is None and old_start is not None and has_reconnected and started_ns > old_start.at_ns:
         restart = Restart(old_start.at_ns, old_start.at_ns - old_start.value, uptime_ns)
 
-    # A response can show a restart before the next status does.
+    # A REST response may reveal a restart before the next status does.
     last_restart = report.restart
     if restart is not None and (last_restart is None or last_restart.at_ns <= restart.after_ns):
-        # If the uptime is a message of its own, statuses can show that the process ran for longer.
+        # If uptime is sent separately, statuses may show that the old process ran beyond its last uptime message.
         is_in_status = report.status is not None and report.status.observation is observation
         earlier_statuses = () if is_in_status and not has_reconnected else report.statuses
         ran_ns = [status.after_ns for status in earlier_statuses if status.at_ns < started_ns - RESTART_TOLERANCE_NS]

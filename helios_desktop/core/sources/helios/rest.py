@@ -1,4 +1,4 @@
-"""How a client uses the REST API: the URLs, a token's expiry, and what to poll (wire.md §1 and §5)."""
+"""REST API helpers: URLs, token expiry and resources to poll (wire.md §1 and §5)."""
 
 import base64
 from collections.abc import Iterable
@@ -24,7 +24,7 @@ class _TokenClaims(Struct, frozen=True, gc=False):
 
 
 def token_expiry_s(token: str) -> float | None:
-    """Return the `exp` of a JWT in seconds since the epoch; None for an opaque token. The signature is not verified."""
+    """Return a JWT's `exp` claim as Unix time, or None for an opaque token. The signature is not verified."""
     parts = token.split(".")
     if len(parts) != 3:
         return None
@@ -36,7 +36,7 @@ def token_expiry_s(token: str) -> float | None:
 
 
 HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="
-"""A metric's source is this plus its name. Only there does the Go gateway send the values of a histogram."""
+"""Source prefix for single-metric responses, the only place where the Go gateway reports histogram values."""
 
 BODY_TYPES: Final = {
     RestCall.STATUS.source: "status",
@@ -46,10 +46,10 @@ BODY_TYPES: Final = {
     RestCall.SNAPSHOT.source: "snapshot",
     RestCall.METRICS.source: "custom_metrics",
 }
-"""This maps the source of a response to the message type whose body it has."""
+"""Message type of each REST response body, keyed by observation source."""
 
 RAFT_NOT_ENABLED: Final = "raft not enabled"
-"""A gateway without Raft returns this text, in upper or lower case, with status 503 or 500 (wire.md §5)."""
+"""Error text (case-insensitive) that a gateway without Raft returns with status 500 or 503 (wire.md §5)."""
 
 
 def socket_url(address: Address, node: str | None, since: str = "") -> str:
@@ -57,8 +57,8 @@ def socket_url(address: Address, node: str | None, since: str = "") -> str:
 
     Args:
         address: The gateway.
-        node: The node to ask about; None to leave that to the gateway.
-        since: The `ResumeCursor`, as text, after which to resume; "" not to resume.
+        node: The node to monitor, or None for the gateway's default.
+        since: Serialized `ResumeCursor` to resume from, or "" to start a new stream.
     """
     parameters = {"node": node or "", "since": since}
     query = "&".join(f"{key}={quote(value, safe='')}" for key, value in parameters.items() if value)
@@ -67,7 +67,7 @@ def socket_url(address: Address, node: str | None, since: str = "") -> str:
 
 
 def login_paths(first: str) -> tuple[str, ...]:
-    """Return the paths at which to try a login, beginning with `first` if it is not empty."""
+    """Return the login paths to try, starting with `first` if it is not empty."""
     return tuple(dict.fromkeys(path for path in (first, *LOGIN_PATHS) if path))
 
 
@@ -75,5 +75,5 @@ _CALLS: Final = {REST_BODIES[BODY_TYPES[call.source]]: call for call in RestCall
 
 
 def calls_for(messages: Iterable[type[Body]]) -> frozenset[RestCall]:
-    """Return the requests whose responses contain these types of messages."""
+    """Return the REST calls that provide the given message types."""
     return frozenset(_CALLS[message] for message in messages)

@@ -1,4 +1,4 @@
-"""The driver of one connection: it carries out the effects of `connection.py` over aiohttp."""
+"""I/O driver for a gateway connection, which executes the `Connection` state machine's effects with aiohttp."""
 
 import asyncio
 import contextlib
@@ -66,7 +66,7 @@ _log = logging.getLogger(__name__)
 
 SEND_TIMEOUT_S: Final = 10.0
 _PLAIN_PROTOCOL: Final = "helios"
-"""This is offered first: some servers, such as `ws` of Node.js, accept the first offer without knowing it."""
+"""Subprotocol to offer first, because some servers, such as Node.js's `ws`, accept the first offer unchecked."""
 _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
     4403: Cause.REVOKED,
@@ -74,31 +74,31 @@ _CAUSES: Final = {
     4426: Cause.UPDATE_NEEDED,
     4429: Cause.TOO_MANY,
 }
-"""The demo gateway sends these close codes. All others, 1001 (going away) too, say only that it closed."""
+"""Failure causes for the demo gateway's close codes. All other codes, including 1001, map to `SERVER_CLOSED`."""
 BURST_MESSAGES: Final = 256
 BURST_NS: Final = 2_000_000
-"""After this time, or this many messages, the reader lets other tasks run."""
+"""Maximum time that the read loop runs before yielding to other tasks. It also yields every `BURST_MESSAGES`."""
 MAX_SLEEP_S: Final = 5.0
-"""The event loop's clock may stop while the machine sleeps, so that a longer timeout could end much too late."""
+"""Maximum duration of one sleep. The event loop's clock may pause during system suspend, delaying longer timeouts."""
 
 
 @dataclass(slots=True)
 class LiveSocket:
-    """An open WebSocket of a session.
+    """A session's open WebSocket, and its replacement during a token renewal.
 
     Attributes:
-        epoch: The number of the connection, which a renewal does not change.
+        epoch: Connection sequence number, unchanged by renewals.
         ws: The socket in use.
-        opened_ns: When the socket opened.
-        is_relay: The gateway passes on its observations.
-        has_message: Whether a message was received.
+        opened_ns: Time at which the socket opened.
+        is_relay: Whether the gateway relays its own observations.
+        has_message: Whether a message has been received.
         last_text: The last accepted message.
-        renewal: Opens `successor` with a renewed token, and reads it; None unless that is under way.
+        renewal: Task that opens and reads `successor`, or None if no renewal is in progress.
         successor: The socket that will replace `ws`, or None.
         is_ready: Set while `successor` is open and has delivered a message.
-        handover: Merges the two sockets of the last renewal; None if there was no renewal, or it failed.
-        unread: The further messages of each socket's last frame.
-        closing: Serializes calls of `close`.
+        handover: Merges the two streams of the latest renewal. None if there was no renewal or it failed.
+        unread: Remaining messages from each socket's latest frame.
+        closing: Lock that serializes `close` calls.
     """
 
     epoch: int
@@ -115,7 +115,7 @@ class LiveSocket:
     closing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def send(self, text: str) -> None:
-        """Send a text frame. If that fails, close the socket, so that its reader ends."""
+        """Send a text frame. On failure, close the socket so that the read loop exits."""
         try:
             async with asyncio.timeout(SEND_TIMEOUT_S):
                 await self.ws.send_str(text)
@@ -126,19 +126,19 @@ class LiveSocket:
             await self.close()
 
     async def close(self) -> None:
-        """Close the socket and wait until it is closed, twice `CLOSE_TIMEOUT_S` at most. May be called again."""
+        """Close the socket, waiting at most twice `CLOSE_TIMEOUT_S`. Safe to call repeatedly."""
         async with self.closing:
             await asyncio.gather(*(_close(ws) for ws in (self.ws, self.successor) if ws is not None))
 
     async def receive(self, ws: aiohttp.ClientWebSocketResponse, gateway: GatewayClient) -> str | aiohttp.WSMessage:
-        """Wait for the next message of a socket.
+        """Wait for the next message on a socket.
 
         Args:
             ws: `self.ws` or `self.successor`.
             gateway: Redacts the secrets in the message.
 
         Returns:
-            The message's text; or aiohttp's close or error frame, for `close_reason`, if the socket has ended.
+            The message text or, if the socket has closed, aiohttp's close or error frame (see `close_reason`).
         """
         while True:
             messages = self.unread.get(ws)
@@ -156,7 +156,7 @@ class LiveSocket:
             self.unread[ws] = split_frame(text)
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
-        """Return why the socket was closed. `last` is the message that ended it."""
+        """Convert the socket's final close or error frame to a `Failure`."""
         if last.type is aiohttp.WSMsgType.CLOSE:
             text = f"close code {last.data}"
             if last.extra:
@@ -177,14 +177,14 @@ async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
 
 @dataclass(frozen=True, slots=True)
 class _Running:
-    """What exists only while `run` runs."""
+    """Resources that exist only while `run` is active."""
 
     group: asyncio.TaskGroup
     gateway: GatewayClient
 
 
 class HeliosSession:
-    """Connects to one gateway, and passes all that it observes to `on_observation`, in order and immediately.
+    """Connection to one gateway that delivers each observation to `on_observation`, immediately and in order.
 
     All methods must be called on the event loop of `run`, and may be called from within `on_observation`.
 
@@ -194,7 +194,7 @@ class HeliosSession:
     """
 
     def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:
-        """Prepare a session; `run` connects."""
+        """Initialize the session without connecting."""
         self._name = options.name
         self._endpoint = endpoint
         self._options = options
@@ -225,10 +225,10 @@ class HeliosSession:
         self._socket: LiveSocket | None = None
 
     async def run(self) -> None:
-        """Connect, and reconnect after failures, until cancelled or stopped. May be called once.
+        """Connect, and reconnect after failures, until cancelled or stopped. May only be called once.
 
-        After a failure that needs the user, it waits for `reconnect_now`. If it is cancelled, it first closes its
-        socket, which takes a second at most.
+        After a failure that requires user action, the session waits for `reconnect_now`. On cancellation, it closes the
+        socket first, with a short timeout.
         """
         protocols = (_PLAIN_PROTOCOL, *self._options.relay_protocols) if self._options.relay_protocols else ()
         gateway = GatewayClient(self._endpoint, node=self._options.node, protocols=protocols, on_bytes=self._on_bytes)
@@ -238,7 +238,7 @@ class HeliosSession:
                 try:
                     await self._drive()
                 finally:
-                    # A task group that ends accepts no more tasks, but methods may still be called.
+                    # An exiting task group rejects new tasks, but the session's methods may still be called.
                     self._running = None
         finally:
             try:
@@ -247,17 +247,17 @@ class HeliosSession:
                 await gateway.close()
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
-        """Subscribe to exactly these topics, now and after each reconnect."""
+        """Replace the subscribed topics. The subscription persists across reconnects."""
         self._add_input(SetSubscription(topics))
 
     def poll(self, messages: frozenset[type[Body]], histograms: tuple[str, ...] = ()) -> None:
-        """Poll exactly these types of messages over REST while connected. Cheap to repeat.
+        """Set the message types to poll over REST while connected. Cheap to call repeatedly.
 
-        Each response is passed on, errors too. If the WebSocket is blocked, the status is polled in any case.
+        All responses are forwarded, including errors. The status is always polled if the WebSocket is blocked.
 
         Args:
             messages: The types of messages to request, such as `Latency`.
-            histograms: The names of custom metrics to request individually, if `messages` has `CustomMetrics`.
+            histograms: The names of custom metrics to request individually, if `messages` includes `CustomMetrics`.
         """
         poll = Poll(calls_for(messages), histograms)
         if poll != self._last_poll:
@@ -268,12 +268,12 @@ class HeliosSession:
         """Download a time range of the gateway's recording with the session's token.
 
         Args:
-            since_ns: The start.
-            until_ns: The end, at most `MAX_RECORDING_NS` later.
+            since_ns: Start of the range.
+            until_ns: End of the range, at most `MAX_RECORDING_NS` after the start.
             path: The file to create or replace.
 
         Returns:
-            False if nothing was recorded in that range. No file is written then.
+            True if the file was written, or False if nothing was recorded in the range.
 
         Raises:
             CallError: The session is not running, or the request failed.
@@ -284,7 +284,7 @@ class HeliosSession:
         return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, path)
 
     def reconnect_now(self) -> None:
-        """Connect now: skip a backoff, and retry what was rejected. An open socket stays."""
+        """Connect immediately, even during backoff or after a rejection. An open socket is left alone."""
         self._add_input(Connect())
 
     def skip_backoff(self) -> None:
@@ -315,10 +315,10 @@ class HeliosSession:
                 self._add_input(Wake())
 
     async def _sleep(self) -> None:
-        """Wait until the deadline, or until something has changed.
+        """Wait for the next deadline or state change.
 
-        This is a task and not a timer callback: the loop runs it after a reader that became ready in the same turn. So
-        after a stall, buffered data is received before the receive timeout is checked.
+        Unlike a timer callback, a task resumes after any reader that became ready in the same loop iteration. After a
+        stall, buffered data is therefore received before the receive timeout is checked.
         """
         self._changed.clear()
         deadline_ns = self._connection.deadline_ns
@@ -333,7 +333,7 @@ class HeliosSession:
         self._step()
 
     def _step(self) -> None:
-        """Handle all inputs. An input that is added meanwhile waits until the current one is done."""
+        """Drain the input queue. Inputs added re-entrantly are processed after the current input."""
         running = self._running
         if self._is_stepping or running is None:
             return
@@ -398,7 +398,7 @@ class HeliosSession:
         except CallError as error:
             cause = error.failure.cause
             detail = error.failure.detail
-            # The next path is tried after a 404, and the password after a refresh.
+            # A 404 falls back to the next path, and a failed refresh falls back to the password.
             if isinstance(request, LogIn) and cause is not Cause.NOT_FOUND:
                 _log.warning("%s: cannot log in (cause: %s) %s", self._name, cause, detail)
             else:
@@ -418,7 +418,7 @@ class HeliosSession:
             return
         _log.debug("%s: %s over REST: HTTP status %d", self._name, read.call, response.status)
 
-        # An error is observed before its consequences, and data only once the connection is known to work.
+        # Emit errors before the state changes they cause, but data only once the connection is known to work.
         if response.failure is not None:
             self._observe_response(read, response)
         self._add_input(ReadEnded(read.number, response.status, response.failure))
@@ -443,7 +443,7 @@ class HeliosSession:
     async def _run_socket(
         self, gateway: GatewayClient, epoch: int, opening: asyncio.Task[aiohttp.ClientWebSocketResponse]
     ) -> None:
-        """Read from a WebSocket from when it opens until it has closed."""
+        """Wait for a WebSocket to open, then read from it until it closes."""
         try:
             # Shielded, because `_shutdown` decides when a socket that is being opened can be closed.
             ws = await shielded(opening)
@@ -471,9 +471,9 @@ class HeliosSession:
             self._add_input(Wake())
 
     def _start_renewal(self) -> None:
-        """Move to a socket with the new token, because a gateway may close a socket when its token expires.
+        """Start switching to a socket with the new token, since gateways may close a socket when its token expires.
 
-        A gateway that numbers its messages or relays observations continues where the closed socket ended instead.
+        Not needed for gateways that send sequence numbers or relay observations, because their streams can be resumed.
         """
         socket = self._socket
         running = self._running
@@ -484,7 +484,7 @@ class HeliosSession:
             socket.renewal = running.group.create_task(self._renew(socket, socket.handover, running.gateway))
 
     async def _renew(self, socket: LiveSocket, handover: Handover, gateway: GatewayClient) -> None:
-        """Open the successor, and read it until the switch cancels this. If it fails, the old socket stays in use."""
+        """Open the replacement socket and buffer its messages until the switch. On failure, keep the old socket."""
         cause = Cause.SERVER_CLOSED
         try:
             ws = await gateway.open_socket(self._connection.token, "")
@@ -495,11 +495,11 @@ class HeliosSession:
                 while isinstance(text := await socket.receive(ws, gateway), str):
                     handover.add_new(text, self._now_ns())
                     if handover.waiting_bytes > MAX_WAITING_BYTES:
-                        raise CallError(Failure(Cause.TOO_SLOW))  # noqa: TRY301 - one more way to fail
+                        raise CallError(Failure(Cause.TOO_SLOW))  # noqa: TRY301 - shares the error handling below
                     if not socket.is_ready.is_set():
                         silence.reschedule(None)
                         socket.is_ready.set()
-                        await socket.send(PING_FRAME)  # its pong follows all that was sent only on the old socket
+                        await socket.send(PING_FRAME)  # the pong follows any messages unique to the old socket
                     await asyncio.sleep(0)
         except CallError as error:
             cause = error.failure.cause
@@ -516,7 +516,7 @@ class HeliosSession:
             await _close(successor)
 
     async def _switch_to_successor(self, socket: LiveSocket) -> bool:
-        """Continue on the renewed socket, unseen by the connection. Return False if none is ready."""
+        """Switch to the replacement socket, transparently to the state machine. Return False if none is ready."""
         if socket.renewal is not None:
             # A gateway may close the old socket as it accepts the new one. A longer wait would hide a gap.
             await wait_at_most(MIN_SOCKET_AGE_S, socket.is_ready.wait())
@@ -554,7 +554,7 @@ class HeliosSession:
         socket.last_text = text
 
     async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
-        """Pass on every message, without secrets, until the socket closes or can be replaced. Return why."""
+        """Forward redacted messages until the socket closes or is ready to be replaced, and return the reason."""
         burst_count = 0
         burst_start_ns = 0
         while True:
@@ -584,8 +584,8 @@ class HeliosSession:
                 burst_count = 0
 
     async def _send(self, socket: LiveSocket, text: str) -> None:
-        # A gateway that passes on its observations needs no subscription, and sends a tick every second. Its pongs
-        # would keep the connection alive while it observes nothing.
+        # A relaying gateway needs no subscription and sends a tick every second. Do not ping it: its pongs would keep
+        # the connection alive even when it has stopped producing observations.
         if socket.is_relay or not self._connection.is_current(socket.epoch):
             return
         self._on_observation(
@@ -594,7 +594,7 @@ class HeliosSession:
         await socket.send(text)
 
     async def _shutdown(self, gateway: GatewayClient) -> None:
-        """Close the socket, but never too early (wire.md §2, Closing)."""
+        """Close the socket, first waiting until that is safe for the gateway (wire.md §2, Closing)."""
         opening = self._opening
         socket = self._socket
         if opening is not None:

@@ -1,4 +1,4 @@
-"""When a connection pings, counts as dead, may be closed, and polls over REST. Pure: the caller passes the time."""
+"""WebSocket keepalive timers and the REST polling schedule. Performs no I/O and never reads the clock."""
 
 from collections import Counter
 from dataclasses import dataclass
@@ -11,24 +11,27 @@ from helios_protocol.endpoints import RestCall
 from helios_protocol.timestamps import NS, EpochNs
 
 RECEIVE_TIMEOUT_S: Final = 12.0
-"""Without any data for this long, although pings were sent, the connection is dead."""
+"""Time without any incoming data, despite pings, after which the connection is considered dead."""
 PING_INTERVAL_S: Final = 5.0
-"""This is less than half of `RECEIVE_TIMEOUT_S`, so that at least one ping is unanswered when that ends."""
+"""Ping interval. Less than half of `RECEIVE_TIMEOUT_S`, so a timeout implies at least one unanswered ping."""
 MIN_SOCKET_AGE_S: Final = 0.5
-"""Never close a socket before its first message or this age: the Go gateway can crash (wire.md §2, Closing)."""
+"""Minimum age for closing a socket before its first message.
+
+Otherwise the Go gateway can crash (wire.md §2, Closing).
+"""
 SUSPENDED_S: Final = 15.0
-"""Without any activity for this long, although pings were due, this machine slept or the program was frozen."""
+"""Gap in timer activity that indicates a system suspend or a frozen process."""
 SLOW_S: Final = 6.5
-"""Without a whole message for this long, a status is overdue. If bytes keep arriving, the link is slow."""
+"""Time without a complete message after which a status is overdue. If bytes are still arriving, the link is slow."""
 BUFFERED_S: Final = 2.0
-"""Frames received within this time after a suspension may have been buffered, and do not prove that the peer lives."""
+"""Period after a suspend in which frames may come from a buffer, and so do not confirm that the peer is alive."""
 
 _RECEIVE_TIMEOUT_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
 _MIN_SOCKET_AGE_NS: Final = int(MIN_SOCKET_AGE_S * NS)
 _SUSPENDED_NS: Final = int(SUSPENDED_S * NS)
 _BUFFERED_NS: Final = int(BUFFERED_S * NS)
 _CONTROL_BYTES: Final = 256
-"""Fewer bytes can be the protocol's own pings, which do not show that the server still has anything to send."""
+"""Allowance for WebSocket control frames, such as pings, which do not count as progress on a message."""
 
 
 POLL_INTERVALS_S: Final = {
@@ -39,16 +42,16 @@ POLL_INTERVALS_S: Final = {
     RestCall.METRICS: 30.0,
     RestCall.UPTIME_HISTORY: 60.0,
 }
-"""Each resource is requested this often. That is 0.6 requests per second in all; `MIN_INTERVAL_S` allows 0.9."""
+"""Polling interval per resource. The total is 0.6 requests per second; `MIN_INTERVAL_S` allows 0.9."""
 MAX_HISTOGRAMS: Final = 4
-"""Each is requested as often as the list of metrics, and more would leave too little of the rate limit."""
+"""Maximum number of polled histograms. Each is polled as often as the metrics list, which uses up the rate limit."""
 MIN_INTERVAL_S: Final = 1.1
-"""Any two requests are this far apart. It is more than a second, because the gateway counts whole seconds."""
+"""Minimum interval between requests. Just over a second, because the gateway's rate limiter counts whole seconds."""
 FIRST_LIMIT_PAUSE_S: Final = 2.5
-"""This pause follows a response with status 429. Each further one doubles it, up to `MAX_LIMIT_PAUSE_S`."""
+"""Initial backoff after an HTTP 429 response. Doubles with each further 429, up to `MAX_LIMIT_PAUSE_S`."""
 MAX_LIMIT_PAUSE_S: Final = 60.0
 REFUSED_PAUSE_S: Final = 600.0
-"""A resource that the gateway does not have, or does not allow, is requested again after this pause."""
+"""Delay before retrying a resource that the gateway reported as missing or forbidden."""
 
 _UNAUTHORIZED: Final = 401
 _FORBIDDEN: Final = 403
@@ -57,19 +60,19 @@ _UNAVAILABLE: Final = frozenset({_FORBIDDEN, 404, 405})
 
 @dataclass(slots=True)
 class SocketLiveness:
-    """The timers of one WebSocket. The connection sets the public fields.
+    """Keepalive and timeout state for one WebSocket. `Connection` sets the public fields.
 
-    All times are nanoseconds on the clock of the `now_ns` arguments; only their differences matter.
+    All times are in nanoseconds on the `now_ns` clock; only their differences matter.
 
     Attributes:
-        epoch: The number of the socket.
-        opened_ns: When the socket opened; None while it is being opened.
-        has_message: Whether a message was received.
-        is_unwanted: The socket is to be closed as soon as that is safe.
-        is_closing: The socket has been asked to close.
-        ping_ns: When to send the next ping; 0, which is overdue, until the first one is sent.
-        is_slow: A message is arriving, but so slowly that a status is overdue.
-        resumed_ns: When the last suspension of this machine ended, None once the connection has proved to be alive.
+        epoch: The socket's sequence number.
+        opened_ns: Time at which the socket opened, or None while connecting.
+        has_message: Whether a message has been received.
+        is_unwanted: Whether the socket should be closed as soon as it is safe to do so.
+        is_closing: Whether a close has been requested.
+        ping_ns: Time of the next ping. Initially 0, so the first ping is due immediately.
+        is_slow: Whether a message is arriving so slowly that a status is overdue.
+        resumed_ns: Time of the last resume from suspend, or None once the connection is confirmed to be alive.
     """
 
     epoch: int
@@ -93,16 +96,16 @@ class SocketLiveness:
         self._last_activity_ns = now_ns
 
     def on_activity(self, now_ns: EpochNs) -> None:
-        """Detect that this machine has slept: set `resumed_ns` if the last call was at least `SUSPENDED_S` ago.
+        """Detect a system suspend, setting `resumed_ns` if the previous call was at least `SUSPENDED_S` ago.
 
-        Call it for each input of the connection.
+        Call this for every connection input.
         """
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
             self.resumed_ns = now_ns
         self._last_activity_ns = now_ns
 
     def on_bytes(self, size: int, now_ns: EpochNs) -> None:
-        """Record that `size` bytes arrived at `now_ns`. Part of a message restarts the timeout too."""
+        """Record `size` received bytes. Partial messages also reset the receive timeout."""
         if self._partial_bytes > _CONTROL_BYTES:
             self._last_data_ns = now_ns
             self.is_slow = now_ns - max(self._last_frame_ns, self.resumed_ns or 0) > SLOW_S * NS
@@ -119,7 +122,7 @@ class SocketLiveness:
             self.resumed_ns = None
 
     def timeout_cause(self, now_ns: EpochNs) -> Cause | None:
-        """Return why the open socket counts as dead; None if it has been silent for less than `RECEIVE_TIMEOUT_S`."""
+        """Return the likely cause of a receive timeout, or None if the socket has not timed out."""
         if now_ns - self._last_data_ns < _RECEIVE_TIMEOUT_NS:
             return None
         if self.resumed_ns is not None:
@@ -128,14 +131,14 @@ class SocketLiveness:
 
     @property
     def is_usable(self) -> bool:
-        """Return whether frames can be sent."""
+        """Whether frames can be sent."""
         return self.opened_ns is not None and not self.is_unwanted
 
     @property
     def close_ns(self) -> EpochNs | None:
-        """When to close an unwanted socket; None if it is wanted, not yet open, or closing.
+        """Time at which to close an abandoned socket, or None if it is in use, still opening or already closing.
 
-        A socket that has received a message can be closed at once, otherwise `MIN_SOCKET_AGE_S` after it opened.
+        A socket that has received a message can be closed immediately, otherwise `MIN_SOCKET_AGE_S` after it opened.
         """
         if not self.is_unwanted or self.is_closing or self.opened_ns is None:
             return None
@@ -151,21 +154,21 @@ class SocketLiveness:
 
 @dataclass(frozen=True, slots=True)
 class ScheduledCall:
-    """A REST request, and the earliest time at which it can start. An `at_ns` of 0 means immediately."""
+    """A REST request and its earliest start time. An `at_ns` of 0 means immediately."""
 
     call: RestCall
     at_ns: EpochNs
 
 
 class PollScheduler:
-    """Schedules REST requests, one at a time, within the rate limit of the Go gateway (wire.md §1).
+    """Schedules REST requests one at a time, within the Go gateway's rate limit (wire.md §1).
 
-    That limit is one token bucket per user. It refills only if requests are at least a second apart, and a rejected
-    request empties it as well.
+    The limit is a per-user token bucket. It only refills if requests are at least a second apart, and rejected requests
+    drain it too.
 
-    Set `calls` and `histograms`. Ask for `next_call`, `start` it when it is due, and pass its response to `end`,
-    or `cancel` it, before the next one. Missed polls are not made up for: after a stall each resource is requested
-    once, the longest overdue first, and never two within `MIN_INTERVAL_S`.
+    Set `calls` and `histograms`, then repeatedly get `next_call`, `start` it when due, and finish it with `end` or
+    `cancel`. Missed polls are skipped: after a stall, each resource is requested once, most overdue first, at least
+    `MIN_INTERVAL_S` apart.
     """
 
     def __init__(self) -> None:
@@ -177,24 +180,23 @@ class PollScheduler:
         self._next_ns: dict[RestCall, int] = {}
         self._paused_until_ns: dict[RestCall, int] = {}
         self._unauthorized: set[RestCall] = set()
-        self._denied: dict[RestCall, int] = {}  # with the HTTP status of the refusal
+        self._denied: dict[RestCall, int] = {}  # values are HTTP statuses
         self._free_ns = 0
         self._limit_pause_s = 0.0
 
     @property
     def denied(self) -> tuple[RestCall, ...]:
-        """Return the polled resources that the gateway refuses, so that their data is missing."""
+        """Polled resources whose data is missing because the gateway denies access."""
         return tuple(call for call in RestCall if call in self._denied and call in self.calls)
 
     def next_call(self, required: frozenset[RestCall]) -> ScheduledCall | None:
-        """Return the next resource to request, and when it is due, which may be in the future.
+        """Return the next resource to poll and its due time, which may be in the future.
 
         Args:
-            required: Resources to poll in addition to `calls`, even if they are paused, for example because
-                the gateway has responded that it does not have them.
+            required: Resources to poll in addition to `calls`, even if they are paused, for example after a 404.
 
         Returns:
-            None while a request is in progress, or if there is nothing to poll.
+            The scheduled call, or None if a request is in flight or there is nothing to poll.
         """
         calls = [call for call in RestCall if call in self.calls or call in required]
         if self._current is not None or not calls:
@@ -219,7 +221,7 @@ class PollScheduler:
 
         Args:
             call: The resource that is due. `METRICS` rotates between the whole list and each of `histograms`.
-            token: The bearer token; "" for none.
+            token: The bearer token, or "".
             now_ns: The current time, from which the next requests are scheduled.
         """
         self._reads += 1
@@ -231,13 +233,13 @@ class PollScheduler:
         return self._current
 
     def end(self, number: int, status: int | None, now_ns: EpochNs, retry_after_s: float = 0.0) -> StartRead | None:
-        """End the request with this number, and return it; None if it is not the current one.
+        """Complete the in-flight request and return it, or return None if `number` does not match.
 
         Args:
             number: The request's `StartRead.number`.
-            status: The HTTP status of the response, None if there was no response.
+            status: The HTTP status of the response, or None if there was none.
             now_ns: The current time.
-            retry_after_s: No request starts within this many seconds.
+            retry_after_s: Minimum delay before the next request.
         """
         read = self._current
         if read is None or read.number != number:
@@ -249,18 +251,18 @@ class PollScheduler:
             self._free_ns = max(self._free_ns, now_ns + int(self._limit_pause_s * NS))
         elif status is not None:
             self._limit_pause_s = 0.0
-            if not read.histogram:  # it may have just been deleted, which says nothing about the others
+            if not read.histogram:  # the metric may have just been deleted, so do not pause the others
                 self._update_pauses(read.call, status, now_ns)
         return read
 
     def cancel(self) -> CancelRead | None:
-        """Abandon the current request, and return the effect that cancels it; None if there is no request."""
+        """Abandon the in-flight request and return the effect that cancels it, or None if idle."""
         read = self._current
         self._current = None
         return None if read is None else CancelRead(read.number)
 
     def clear_auth_pauses(self) -> None:
-        """Allow requests again that were refused because of the token, since there is a new one."""
+        """Resume polling resources that were paused by a 401. Call this after obtaining a new token."""
         for call in self._unauthorized:
             del self._paused_until_ns[call]
         self._unauthorized.clear()

@@ -1,1 +1,1 @@
-"""What each network client needs: addresses, credentials, TLS, proxies, HTTP, failures and retries."""
+"""Networking utilities shared by all sources: addresses, credentials, TLS, proxies, HTTP, failures and retries."""

@@ -1,4 +1,4 @@
-"""The address of a server. `address_parser.py` reads the forms in which users write it."""
+"""The server `Address` type and host validation helpers. User input is parsed in `address_parser.py`."""
 
 import ipaddress
 import re
@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE
 Scheme = Literal["http", "https", "ssh"]
 
 OTHER_PORTS: Final[set[int]] = set()
-"""These are all `Source.ports`. On these, the address of a Helios gateway needs `ws://` or `wss://`."""
+"""Ports claimed by plugins (`Source.ports`). A Helios address on one of these needs `ws://` or `wss://`."""
 
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")
@@ -25,27 +25,27 @@ _SSH_ADDRESS: Final = re.compile(
     re.ASCII,
 )
 WILDCARD_HOSTS: Final = frozenset({"0.0.0.0", "::"})  # noqa: S104 - nothing listens here
-"""A server can listen on these, but they name no machine."""
+"""Wildcard bind addresses, which do not identify a host."""
 MAX_PORT: Final = 65535
 
 
 class AddressError(ValueError):
-    """The text is not a valid address. The message is a sentence for the user and contains no secret."""
+    """Raised for an invalid address. The message is user-facing and contains no secrets."""
 
 
 @dataclass(frozen=True)
 class Address:
-    """The address of one server: a gateway or a member.
+    """Address of a gateway or cluster member.
 
     Attributes:
-        scheme: The transport. `ws://` and the schemes of sources are mapped to "http" or "https".
-        host: A name or an IP address; IPv6 without brackets, with its zone if it has one: `fe80::1%eth0`.
-        port: The TCP port. 0 for an `ssh://` address without one.
-        path: The prefix that a reverse proxy adds to the gateway's own paths, without a final slash; "" for none.
-        source: The `Source.name` of the kind of server.
-        user: The account in an `ssh://` address; otherwise "".
-        is_socket: The host is the path of a unix socket, and the port is 0.
-        is_plain: The user wrote `http://`, so TLS stays off even if there are certificates.
+        scheme: The transport. `ws://` and source-specific schemes are mapped to "http" or "https".
+        host: Host name or IP address. IPv6 addresses have no brackets and may include a zone: `fe80::1%eth0`.
+        port: TCP port, or 0 for an `ssh://` address without a port.
+        path: Reverse proxy path prefix without a trailing slash, or "".
+        source: Server type, as a `Source.name`.
+        user: Username of an `ssh://` address, otherwise "".
+        is_socket: Whether `host` is a Unix socket path, in which case `port` is 0.
+        is_plain: Whether the user explicitly chose `http://`, which disables TLS even if certificates are configured.
     """
 
     scheme: Scheme
@@ -59,17 +59,17 @@ class Address:
 
     @property
     def is_helios(self) -> bool:
-        """Return whether the server is a Helios gateway, or a recorder."""
+        """Whether the server is a Helios gateway or recorder."""
         return self.source == HELIOS_SOURCE
 
     @property
     def is_ssh(self) -> bool:
-        """Return whether this is an `ssh://` address from 0.8.0 or earlier, which can no longer be connected to."""
+        """Whether this is a legacy `ssh://` address (0.8.0 or earlier), which is no longer supported."""
         return self.scheme == "ssh"
 
     @property
     def host_and_port(self) -> str:
-        """Return `localhost:8080` or `[::1]:8080`; only the host if there is no port; the path of a socket."""
+        """The address as `localhost:8080` or `[::1]:8080`, or just the host or socket path if there is no port."""
         if self.is_socket:
             return self.host
         host = f"[{self.host}]" if ":" in self.host else self.host
@@ -77,9 +77,9 @@ class Address:
 
     @property
     def server_name(self) -> str:
-        """Return the host without the zone of an IPv6 address, which has a meaning on this machine only.
+        """The host without its IPv6 zone, which is only meaningful locally.
 
-        As in etcdctl, the host of a socket is its file name without a port: `/run/localhost:2379`.
+        For a Unix socket such as `/run/localhost:2379`, this is the file name without the port, as in etcdctl.
         """
         if self.is_socket:
             return self.host.rpartition("/")[2].partition(":")[0]
@@ -87,12 +87,12 @@ class Address:
 
     @property
     def name(self) -> str:
-        """Return `host:port` and the path prefix, which identify a gateway within its cluster."""
+        """The `host:port` and path prefix, which identify a gateway within its cluster."""
         return self.host_and_port + self.path
 
     @property
     def place(self) -> str:
-        """Return a normalized `name` for comparisons. For example, `127.0.0.1` and `::1` become `localhost`."""
+        """Normalized `name` for comparisons. For example, `127.0.0.1` and `::1` become `localhost`."""
         host = self.host if self.is_socket else self.host.lower().removesuffix(".")
         with suppress(ValueError):
             host = str(ipaddress.ip_address(host))
@@ -100,7 +100,7 @@ class Address:
 
     @property
     def is_loopback(self) -> bool:
-        """Return whether the host is a loopback address or a name of this machine."""
+        """Whether the host is a loopback address, a `localhost` name or a Unix socket."""
         name = self.host.lower().removesuffix(".")
         if self.is_socket or name == "localhost" or name.endswith(".localhost"):
             return True
@@ -113,16 +113,16 @@ class Address:
 
     @property
     def may_be_local(self) -> bool:
-        """Return False if the host is the IP address of another machine. A name is known only once it is resolved."""
+        """Whether the host is a loopback address, or a name that might resolve to one."""
         return self.is_loopback or not is_ip(self.host)
 
     @property
     def is_encrypted(self) -> bool:
-        """Return whether the connection uses TLS or SSH."""
+        """Whether the connection uses TLS or SSH."""
         return self.scheme == "https" or self.is_ssh
 
     def http_url(self, path: str) -> str:
-        """Return the URL of one of the gateway's paths, which begins with a slash."""
+        """Return the full URL for an API path. `path` must start with a slash."""
         return f"{self.scheme}://{self.host_and_port}{self.path}{path}"
 
     def __str__(self) -> str:
@@ -153,7 +153,7 @@ def short_name(addresses: Sequence[Address]) -> str:
 
 
 def is_ip(host: str) -> bool:
-    """Return whether the host is an IP address, and not a name."""
+    """Return whether the host is an IP address rather than a name."""
     try:
         ipaddress.ip_address(host)
     except ValueError:
@@ -188,7 +188,7 @@ def ssh_address(text: str, source: str) -> Address:
 
     Args:
         text: `[user@]host[:port][/host:port]`, without the scheme.
-        source: The `Source.name` of the kind of server.
+        source: Server type, as a `Source.name`.
 
     Raises:
         AddressError: The text is invalid, or contains a password.
@@ -201,7 +201,7 @@ def ssh_address(text: str, source: str) -> Address:
 
 
 def split_location(text: str) -> tuple[str, int | None, str]:
-    """Split `host:port/path`, which is an address without its scheme.
+    """Split a `host:port/path` string into its components.
 
     Returns:
         The host without brackets, the port or None, and the path with its leading slash or "".
@@ -219,7 +219,7 @@ def split_location(text: str) -> tuple[str, int | None, str]:
         raise AddressError("An address must not contain a username or password: remove everything up to the “@”.")
     if parts.query or parts.fragment:
         raise AddressError("An address must not contain a query: remove everything from “?” or “#” on.")
-    host = (parts.hostname or "").replace("%25", "%")  # the separator of a zone is escaped in a URL (RFC 6874)
+    host = (parts.hostname or "").replace("%25", "%")  # the zone separator is percent-encoded in URLs (RFC 6874)
     if not _is_host(host) or port == 0 or any(character.isspace() for character in parts.path):
         raise AddressError(_INVALID)
     return host, port, parts.path

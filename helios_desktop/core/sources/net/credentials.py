@@ -1,4 +1,4 @@
-"""The credentials for a cluster, and the passwords that its gateways have refused."""
+"""Cluster credentials, and tracking of rejected passwords to prevent account lockouts."""
 
 import asyncio
 import re
@@ -15,16 +15,16 @@ from helios_desktop.core.sources.net.scope import Scope
 T = TypeVar("T")
 
 OPAQUE_TOKEN_LIFE_S: Final = 900
-"""A token that states no lifetime is valid for this long: the Go gateway always uses 15 minutes."""
+"""Assumed lifetime of a token without an expiry. The Go gateway always uses 15 minutes."""
 _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
 _TURN_S: Final = 3.0
-"""A login holds up the next one for at most this long. Its gateway may be unreachable."""
+"""Maximum time that one login may block the next, in case its gateway is unreachable."""
 
 
 class _Key(NamedTuple):
-    """An account, and its `scope`: a gateway, a cluster, or "" for everywhere."""
+    """An account and its `scope`: a gateway, a cluster, or "" for global."""
 
     username: str
     password: str
@@ -33,18 +33,18 @@ class _Key(NamedTuple):
 
 @dataclass(frozen=True)
 class Credentials:
-    """A user name with a password, a token, or both; neither is ever printed.
+    """A username and password, a token, or both. Secrets are omitted from `repr`.
 
-    A token is used first, as it is. With a user name, a new one is fetched by login when the token is refused or
-    expires; a token alone is used until the gateway refuses it.
+    The token is tried first. If there is a username, the session logs in when the token expires or is rejected.
+    Otherwise the token is used until the gateway rejects it.
 
     Attributes:
-        username: The user to log in as; "" for no login.
-        password: That user's password, which can be empty.
-        token: A bearer token; "" for none.
-        is_typed: The user has just entered the password, so it is tried even if it was refused before.
-        scope: Where the secrets may be sent, which `ClusterConfig.endpoint` enforces. None for no restriction, as for
-            secrets that were typed, or read from a file or the environment.
+        username: The user to log in as, or "" to skip the login.
+        password: The user's password, which may be empty.
+        token: A bearer token, or "".
+        is_typed: Whether the user has just entered the password, so it is tried even if it was rejected before.
+        scope: Destinations allowed to receive the secrets, enforced by `ClusterConfig.endpoint`. None means
+            unrestricted, as for secrets that were typed or read from a file or the environment.
     """
 
     username: str = ""
@@ -55,26 +55,26 @@ class Credentials:
 
     @property
     def has_login(self) -> bool:
-        """Return whether the user can log in. An empty password counts, since the Go gateway accepts it."""
+        """Whether a username is set. The password may be empty, since the Go gateway allows that."""
         return bool(self.username)
 
     @property
     def has_secret(self) -> bool:
-        """Return whether there is a password or a token."""
+        """Whether a password or token is set."""
         return bool(self.password or self.token)
 
     @property
     def is_anonymous(self) -> bool:
-        """Return whether there is no secret to send. The server may need none."""
+        """Whether neither a username nor a token is set. Some servers require no authentication."""
         return not (self.username or self.token)
 
 
 class RefusedPasswords:
-    """Prevents repeated logins with a refused password, because these lock the account.
+    """Registry of rejected passwords that blocks repeated attempts, which could lock the account.
 
-    Send each login through `log_in`, which remembers refusals. `allow` unblocks a password.
+    Route every login through `log_in`, which records rejections. `allow` unblocks a password.
 
-    All sessions of a program share one object: several gateways can check the same account.
+    All sessions in a process share one instance, because several gateways may use the same account.
     """
 
     def __init__(self) -> None:
@@ -91,18 +91,20 @@ class RefusedPasswords:
         is_renewal: bool,
         cluster: str = "",
     ) -> T:
-        """Log in, unless the password was refused before, and remember a refusal.
+        """Log in unless the password is blocked, and block it if the server rejects it.
 
-        The gateways of a cluster get a password one at a time, until one accepts it. A refusal before that blocks it
-        for the cluster. A later one blocks it only for that gateway, because each can have its own accounts.
+        Logins within a cluster are serialized until a gateway accepts the password. Until then, a rejection blocks the
+        password for the whole cluster. Afterwards it only affects the rejecting gateway, since each gateway may have
+        its own accounts.
 
         Args:
             credentials: The username and password that `log_in` sends.
             gateway: The server's `Address.name`.
             log_in: Sends the login request.
-            is_renewal: The password has worked at this gateway. A refusal then means that it was changed, and blocks it
-                everywhere. Renewals take turns too, because the tokens of a cluster expire together.
-            cluster: The same for all gateways of one cluster.
+            is_renewal: Whether this gateway has accepted the password before. A rejection then means that it was
+                changed, and blocks it globally. Renewals are also serialized, because a cluster's tokens expire
+                together.
+            cluster: Key shared by all gateways in the cluster.
 
         Returns:
             The result of `log_in`.
@@ -118,7 +120,7 @@ class RefusedPasswords:
                 result = await log_in()
             except CallError as error:
                 if error.failure.cause is Cause.BAD_CREDENTIALS:
-                    # What only a proxy has refused says nothing about the other gateways.
+                    # A rejection by a proxy does not apply to the other gateways.
                     is_own = shared in self._accepted or error.failure.diagnosis
                     if is_renewal:
                         key = _Key(*account, "")
@@ -143,7 +145,7 @@ class RefusedPasswords:
             yield
 
     def allow(self, credentials: Credentials) -> bool:
-        """Allow this password again. Return whether it had been refused."""
+        """Unblock a password, and return whether it was blocked."""
         account = (credentials.username, credentials.password)
         found = [key for key in self._refused if (key.username, key.password) == account]
         for key in found:
@@ -151,7 +153,7 @@ class RefusedPasswords:
         return bool(found)
 
     def allow_unconfirmed(self, credentials: Credentials) -> None:
-        """Allow this password again where only a proxy has refused it, and not the gateway itself."""
+        """Unblock a password wherever it was rejected by a proxy rather than by the gateway."""
         for key, (_gateway, failure) in list(self._refused.items()):
             if (key.username, key.password) == (credentials.username, credentials.password) and failure.diagnosis:
                 del self._refused[key]
@@ -166,5 +168,5 @@ class RefusedPasswords:
 
 
 def clean_token(text: str) -> str:
-    """Return the token in the first line of a text, without quotes, `Bearer` or `Authorization: Bearer` around it."""
+    """Extract a token from the first line of `text`, stripping quotes and `Authorization:` or `Bearer` prefixes."""
     return _BEFORE_TOKEN.sub("", text, count=1).partition("\n")[0].rstrip("\"' \t\r\n\ufeff\xa0")

@@ -1,4 +1,4 @@
-"""All that is needed to connect to one server."""
+"""Connection settings for a single server, and the password prompt interface."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
@@ -22,12 +22,12 @@ class Question:
 
 
 Ask = Callable[[Question], Awaitable[str | None]]
-"""Returns the password, or None if the user declines. If it is cancelled, the question is withdrawn."""
+"""Prompt callback that returns the password, or None if the user declines. Cancelling it dismisses the prompt."""
 
 
 @dataclass(frozen=True)
 class Endpoint:
-    """How to connect to one server.
+    """Address, credentials and TLS settings for connecting to one server.
 
     Attributes:
         address: The server.
@@ -35,8 +35,8 @@ class Endpoint:
         tls: The certificates and verification settings.
         allows_plain_text: Whether secrets may be sent unencrypted to another machine.
         opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
-        login_path: A URL path to try before the known login paths; "" for none.
-        metrics_port: Where the server has its metrics, 0 to try the usual ports.
+        login_path: A URL path to try before the known login paths, or "".
+        metrics_port: The server's metrics port, or 0 to try the usual ports.
     """
 
     address: Address
@@ -49,5 +49,5 @@ class Endpoint:
 
     @property
     def may_send_secrets(self) -> bool:
-        """Return False if a password or token would cross the network unencrypted, and the user did not allow it."""
+        """Whether secrets may be sent: the connection is encrypted or possibly local, or the user allows plaintext."""
         return self.address.is_encrypted or self.address.may_be_local or self.allows_plain_text

@@ -1,4 +1,4 @@
-"""Why a connection fails, and the message for the user. `retry.py` decides whether it is retried."""
+"""Connection failure types and their user-facing messages. The retry policy is in `retry.py`."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.model.observation import Cause, Diagnosis
 
 SERVER: Final = "server"
-"""This is the default for `{server}` in the messages."""
+"""Default value for the `{server}` placeholder in messages."""
 MEMBER: Final = "member"
 MAX_DETAIL_CHARACTERS: Final = 200
 _BYPASS: Final = (
@@ -20,12 +20,12 @@ _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
 
 
 class FailureTemplate(NamedTuple):
-    """The template of a `FailureMessage`. In each text, `{server}` stands for a noun such as "gateway".
+    """Template for a `FailureMessage`. The `{server}` placeholder is replaced by a noun such as "gateway".
 
     Attributes:
         title: The headline, such as "Connection refused".
-        next_step: A sentence with what to do; "" for nothing.
-        reason: A clause that explains the title, such as "nothing is listening on that port"; "" for none.
+        next_step: Advice for the user, or "".
+        reason: A clause that explains the title, such as "nothing is listening on that port", or "".
     """
 
     title: str
@@ -182,9 +182,9 @@ MESSAGES: Final = {
     ),
 }
 _UNKNOWN: Final = FailureTemplate("Connection failed", "")
-"""These are the texts for a cause that only a missing plugin has."""
+"""Fallback message for causes that belong to a plugin that is not installed."""
 _MEMBER_MESSAGES: Final[dict[Cause, FailureTemplate]] = {}
-"""These messages replace the messages above for the members of a cluster."""
+"""Overrides for `MESSAGES`, used when the server is a cluster member."""
 _DIAGNOSED: Final = {
     Diagnosis.FORWARDED_PORT: FailureTemplate(
         "No connection through the tunnel or forwarded port",
@@ -212,7 +212,7 @@ _DIAGNOSED: Final = {
         "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
     ),
 }
-"""These messages replace the message for the cause, which would be vague, or blame the wrong party."""
+"""Diagnosis-specific messages, used where the cause's generic message would be vague or blame the wrong party."""
 _RENEWAL: Final = "The new file is used without a restart."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
 NEXT_STEPS: Final = {
@@ -240,28 +240,28 @@ NEXT_STEPS: Final = {
     Diagnosis.PORT_MAY_REQUIRE_TLS: f"{_IF_TUNNEL} If the port requires TLS, use https://.",
     Diagnosis.PLUGIN_BLOCKS_SOCKET: "Add /ws/cluster to the skip_paths of the gateway's plugin http_access.",
 }
-"""These steps replace the general advice for the cause."""
+"""Diagnosis-specific advice that overrides the cause's generic advice."""
 
 
 TOO_MANY_REQUESTS: Final = 429
 
 TOKEN_REJECTED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
-"""A new login may fix these."""
+"""Causes that a new login may fix."""
 MAY_BE_PROXY: Final = frozenset(
     {Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE}
 )
-"""A proxy that blocks WebSockets can cause these failures."""
+"""Causes that may indicate a proxy blocking WebSockets."""
 _GATEWAY_REASONS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.RAFT_NOT_ENABLED})
 
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """Why a request or a connection failed.
+    """Description of a failed request or connection.
 
     Attributes:
-        cause: The category, which decides on the message and on retries.
-        detail: The message of the system or the server, on one line and without secrets. It is only shown.
-        retry_after_s: How long the server asks to wait before the next request (`Retry-After`), 0 if it does not say.
+        cause: Failure category, which determines the message and retry policy.
+        detail: OS or server message, redacted and on a single line. For display only.
+        retry_after_s: Delay requested by the server (`Retry-After`), or 0.
         diagnosis: A refinement of `cause`, or `NONE`.
     """
 
@@ -271,12 +271,12 @@ class Failure:
     diagnosis: Diagnosis = Diagnosis.NONE
 
     def message(self, server: str = SERVER) -> "FailureMessage":
-        """Return the message for the user. `server` is the noun for the other end, such as "member"."""
+        """Return the user-facing message, referring to the server by the noun `server`, such as "member"."""
         return explain(self.cause, self.detail, server, self.diagnosis)
 
 
 class CallError(Exception):
-    """A request to a server failed. The attribute `failure` says why."""
+    """Raised when a request to a server fails. The details are in `failure`."""
 
     def __init__(self, failure: Failure) -> None:
         super().__init__(f"{failure.cause.value}: {failure.detail}")
@@ -285,13 +285,13 @@ class CallError(Exception):
 
 @dataclass(frozen=True)
 class FailureMessage:
-    """A connection failure in words for the user. `str()` joins `summary` and `next_step`.
+    """User-facing message for a connection failure. `str()` joins `summary` and `next_step`.
 
     Attributes:
-        summary: What happened, with the detail in brackets.
-        next_step: What to do about it, "" for nothing.
+        summary: Description of the failure, with the detail in parentheses.
+        next_step: Advice for the user, or "".
         title: The first part of `summary`, such as "Connection refused", without a full stop.
-        reason: The rest of `summary`, without a full stop; "" if there is none.
+        reason: The rest of `summary`, without a full stop. May be empty.
     """
 
     summary: str
@@ -309,9 +309,9 @@ class FailureTexts:
 
     Attributes:
         messages: The general message per cause.
-        member_messages: Override `messages` if the server is a `MEMBER`.
-        diagnosed: Override the whole message of the cause.
-        next_steps: Override only the advice.
+        member_messages: Overrides for `messages` when the server is a `MEMBER`.
+        diagnosed: Per-diagnosis overrides for the whole message.
+        next_steps: Per-diagnosis overrides for the advice only.
     """
 
     messages: Mapping[Cause, FailureTemplate] = field(default_factory=dict)
@@ -321,7 +321,7 @@ class FailureTexts:
 
 
 def add_failure_texts(texts: FailureTexts) -> None:
-    """Register a plugin's messages for `explain`, for the whole process. They replace messages with the same keys."""
+    """Register a plugin's failure messages globally, replacing existing messages with the same keys."""
     MESSAGES.update(texts.messages)
     _MEMBER_MESSAGES.update(texts.member_messages)
     _DIAGNOSED.update(texts.diagnosed)
@@ -329,13 +329,13 @@ def add_failure_texts(texts: FailureTexts) -> None:
 
 
 def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosis = Diagnosis.NONE) -> FailureMessage:
-    """Return the message for the user about a connection failure.
+    """Build the user-facing message for a connection failure.
 
     Args:
         cause: The category of the failure.
-        detail: The text of the system or the server, in its own language; "" for none. For `TOO_MANY_LOGINS` it is the
+        detail: Untranslated OS or server message, or "". For `TOO_MANY_LOGINS` it is the
             time to wait, like "40 s".
-        server: The noun for the other end, such as "gateway". `MEMBER` also selects the messages for members.
+        server: Noun used for the server, such as "gateway". `MEMBER` also selects the messages for members.
         diagnosis: A refinement of `cause`, which can replace the message or its advice.
     """
     messages = MESSAGES | _MEMBER_MESSAGES if server == MEMBER else MESSAGES
@@ -348,14 +348,14 @@ def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosi
     if cause is Cause.TOO_MANY_LOGINS and detail:
         next_step = f"Try again in {detail}."
     elif detail.lower() not in f"{phrase}.".lower():
-        detail = detail.removesuffix(f": {title}")  # the system's words after the address can be the same as ours
+        detail = detail.removesuffix(f": {title}")  # the OS message may repeat the title
         phrase = f"{phrase} ({detail})"
         reason = f"{reason} ({detail})" if reason else detail
     return FailureMessage(f"{phrase}." if title else detail, next_step, title, reason)
 
 
 def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:
-    """Return the text on one line, printable, and shortened to `max_characters`."""
+    """Collapse text to a single printable line and truncate it to `max_characters`."""
     line = " ".join("".join(character if character.isprintable() else " " for character in text).split())
     return line if len(line) <= max_characters else line[: max_characters - 1] + "…"
 
@@ -369,23 +369,23 @@ def status_text(status: int) -> str:
 
 
 def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_failure: Failure | None) -> Failure:
-    """Return why the WebSocket could not be opened, given the result of a REST request for the status.
+    """Diagnose a failed WebSocket connection using the result of a REST status probe.
 
     Args:
-        socket_failure: How opening the WebSocket failed.
-        status: The HTTP status of the REST request, None without a response.
-        rest_failure: How the REST request failed; None if it succeeded.
+        socket_failure: The WebSocket connection failure.
+        status: The HTTP status of the REST request, or None without a response.
+        rest_failure: The REST failure, or None if the request succeeded.
 
     Returns:
         A `SOCKET_BLOCKED` failure if REST works; `rest_failure` if it is the gateway's own refusal; otherwise
         `socket_failure`.
     """
     if rest_failure is None:
-        # The response refutes every diagnosis that is about the whole address.
+        # A successful response rules out any diagnosis that applies to the whole address.
         is_plugin = socket_failure.diagnosis is Diagnosis.PLUGIN_BLOCKS_SOCKET
         diagnosis = socket_failure.diagnosis if is_plugin else Diagnosis.NONE
         return Failure(Cause.SOCKET_BLOCKED, socket_failure.detail, diagnosis=diagnosis)
-    # The gateway limits only clients that it has authenticated.
+    # The gateway only rate-limits authenticated clients.
     if rest_failure.cause in _GATEWAY_REASONS or status == TOO_MANY_REQUESTS:
         return rest_failure
     return socket_failure

@@ -1,4 +1,4 @@
-"""The HTTP client for gateways, and so the one place where a password or token leaves this program over HTTP."""
+"""Low-level HTTP client for gateways, and the single point that controls where their credentials may be sent."""
 
 import asyncio
 import socket
@@ -31,15 +31,15 @@ CONNECT_TIMEOUT_S: Final = 10.0
 _MAX_COOKIES: Final = 20
 _MAX_TITLE_CHARACTERS: Final = 80
 _READ_BYTES: Final = 256 * 1024
-"""aiohttp inflates about as much ahead as is asked for at once."""
+"""Read chunk size. It also limits how far ahead aiohttp decompresses."""
 
 
 class HttpClient:
-    """Sends requests to one server. Create it on a running event loop, and `close` it.
+    """HTTP client for a single server. Create it on a running event loop, and call `close` when done.
 
-    A request with a secret is sent over TLS, or directly to a loopback address, also if the address came from a server.
-    Otherwise it fails with `Cause.PLAIN_TEXT`, unless the endpoint allows that. Redirects are not followed.
-    Cookies are sent back, so that a load balancer keeps the client on one node. They stay in memory.
+    Secrets are only sent over TLS or directly to a loopback address, even if a server supplied the address. Other
+    requests with secrets fail with `Cause.PLAIN_TEXT` unless the endpoint allows plaintext. Redirects are not followed.
+    Cookies are kept in memory to support load balancers with sticky sessions.
 
     Args:
         endpoint: The server and its TLS settings. The credentials are not added to requests automatically.
@@ -47,7 +47,7 @@ class HttpClient:
         trace: The aiohttp trace hooks for every request.
 
     Attributes:
-        redactor: Knows the credentials, the cookies and the password of the proxy. Add each token that is sent.
+        redactor: Redacts the credentials, cookies and proxy password. Callers must register each token they send.
     """
 
     def __init__(
@@ -57,7 +57,7 @@ class HttpClient:
         self.redactor = Redactor(endpoint.credentials.password, endpoint.credentials.token)
         self._address = address
         self._tls = endpoint.tls
-        # `unsafe` allows the cookies of an IP address. This jar only ever meets one server.
+        # `unsafe` allows cookies from IP addresses. The jar is only used for one server.
         self._cookies = aiohttp.CookieJar(unsafe=True, quote_cookie=False)
         headers = {hdrs.USER_AGENT: f"{PROGRAM}/{program_version()}"}
         if address.server_name != address.host:
@@ -76,13 +76,13 @@ class HttpClient:
             )
 
         self._anywhere = open_session(socket_factory=client_socket)
-        # It has its own connections, so that a secret never reuses one that was opened without the check.
+        # Use a separate session so that secrets are never sent on a connection that skipped the loopback check.
         self._loopback_only = None
         if not (address.is_encrypted or endpoint.allows_plain_text):
             self._loopback_only = open_session(resolver=_LoopbackResolver(), socket_factory=_loopback_socket)
 
     async def close(self) -> None:
-        """Close all connections, even if this task is cancelled meanwhile."""
+        """Close all connections, even if the calling task is cancelled."""
         try:
             await self._anywhere.close()
         finally:
@@ -93,12 +93,12 @@ class HttpClient:
     async def request(
         self, method: str, path: str, timeout_s: float, *, has_secret: bool = True, **options: Any
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send a request, and yield the response. An HTTP error status alone raises nothing.
+        """Send a request and yield the response. Does not itself raise on HTTP error statuses.
 
         Args:
             method: The HTTP method.
-            path: The path below the address, with a leading slash.
-            timeout_s: The limit for the request and the whole `async with` block.
+            path: Path relative to the address, with a leading slash.
+            timeout_s: Timeout for the request and the whole `async with` block.
             has_secret: Whether the request has a password or token, and so must not cross the network unencrypted.
             **options: Passed to `aiohttp.ClientSession.request`.
 
@@ -121,7 +121,7 @@ class HttpClient:
 
         Args:
             url: The complete `ws://` or `wss://` URL on this server.
-            timeout_s: The limit until the socket is open.
+            timeout_s: Timeout for the connection and handshake.
             has_secret: Whether the request has a token, and so must not cross the network unencrypted.
             **options: Passed to `aiohttp.ClientSession.ws_connect`.
 
@@ -148,26 +148,26 @@ class HttpClient:
         """Return a `Failure.detail` for an unexpected web page, with its title and any proxy that may have sent it.
 
         Args:
-            text: The beginning of the detail, such as "403 Forbidden". It must contain no secret.
-            body: The page's HTML. Its title is redacted and shortened.
+            text: Prefix for the detail, such as "403 Forbidden". It must contain no secret.
+            body: The page's HTML. Its title is redacted and truncated.
         """
         title = detail_of(self.redactor.detail(page_title(body)), _MAX_TITLE_CHARACTERS)
         return (text if title in text else f"{text}: “{title}”") + through(self._reading_proxy())
 
     def _reading_proxy(self) -> Proxy | None:
-        """Return the proxy of the environment if it can read the requests, and so respond to them."""
+        """Return the configured proxy if it sees requests in plaintext and could therefore answer them."""
         return None if self._address.is_encrypted or self._loopback_only is not None else proxy_of(self._address)
 
     def find_interception(self, response: aiohttp.ClientResponse, body: str) -> Failure | None:
-        """Return the failure if a proxy or a web server has responded in place of the API; otherwise None.
+        """Return a failure if a proxy or web server responded instead of the API, or None otherwise.
 
         Args:
-            response: A response to a request of this client.
+            response: A response received by this client.
             body: The response's text, which the caller has already read.
         """
         address = self._address
         headers = response.headers
-        # The API of a gateway only asks for tokens.
+        # A gateway only issues Bearer challenges.
         has_own_login = "bearer" not in headers.get(hdrs.WWW_AUTHENTICATE, "bearer").lower()
         is_foreign = is_web_page(headers, body) or (has_own_login and not response.ok)
         failure = interception(
@@ -194,7 +194,7 @@ class HttpClient:
     async def _route(
         self, timeout_s: float, *, has_secret: bool
     ) -> AsyncIterator[tuple[aiohttp.ClientSession, dict[str, Any]]]:
-        """Yield the session and the options for a request, and turn its errors into a `CallError`."""
+        """Yield the session and options for a request, converting network errors to `CallError`."""
         if has_secret and self._loopback_only is not None:
             session = self._loopback_only
             proxy = None
@@ -226,12 +226,12 @@ class HttpClient:
 
 
 class _LoopbackResolver(aiohttp.ThreadedResolver):
-    """Resolves a name only to addresses of this machine. Any name, even localhost, can belong to another one."""
+    """Resolver that only returns loopback addresses. Any name, even localhost, may resolve to a remote host."""
 
     async def resolve(
         self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
     ) -> list[ResolveResult]:
-        """Raises `CallError` if the name belongs to another machine."""
+        """Resolve a host to its loopback addresses, or raise `CallError` if it has none."""
         results = await super().resolve(host, port, family)
         local = [result for result in results if Address("http", result["host"], port).is_loopback]
         if not local:
@@ -240,7 +240,7 @@ class _LoopbackResolver(aiohttp.ThreadedResolver):
 
 
 def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
-    """Return a socket for an address of this machine, or raise `CallError`. aiohttp does not resolve IP addresses."""
+    """Create a socket, or raise `CallError` for a non-loopback address. IP literals bypass aiohttp's resolver."""
     _family, _kind, _protocol, _name, (host, *_rest) = address_info
     if not Address("http", host, 0).is_loopback:
         raise CallError(Failure(Cause.PLAIN_TEXT, host))
@@ -260,7 +260,7 @@ async def read_whole_body(response: aiohttp.ClientResponse, max_bytes: int) -> b
 
 
 async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
-    """Return the body of a response, or its first `max_bytes`.
+    """Read up to `max_bytes` of a response body.
 
     The rest is left unread. This has no timeout of its own, and aiohttp's errors propagate: call it within the block of
     `HttpClient.request`.
@@ -278,7 +278,7 @@ _MAX_RETRY_AFTER_S: Final = 86_400.0
 
 
 def parse_date(headers: Mapping[str, str], name: str = "Date") -> int | None:
-    """Return the time in a header in seconds since the epoch; None if it is missing or invalid.
+    """Parse a date header as Unix time, or return None if it is missing or invalid.
 
     The value of the header `name` is an HTTP date, such as `Sun, 06 Nov 1994 08:49:37 GMT`.
     """
@@ -290,12 +290,12 @@ def parse_date(headers: Mapping[str, str], name: str = "Date") -> int | None:
 
 
 def parse_retry_after(headers: Mapping[str, str]) -> float:
-    """Return how many seconds `Retry-After` asks to wait, 0 if it is missing or invalid (RFC 9110 §10.2.3)."""
+    """Return the `Retry-After` delay in seconds, or 0 if the header is missing or invalid (RFC 9110 §10.2.3)."""
     text = headers.get("Retry-After", "").strip()
     if text.isascii() and text.isdecimal():
         wait_s = float(text)
     else:
-        # Use the server's clock if it sends the time, since this machine's may differ.
+        # Prefer the server's `Date` header, to avoid clock skew.
         until_s = parse_date(headers, "Retry-After")
         now_s = parse_date(headers)
         wait_s = 0.0 if until_s is None else until_s - (time.time() if now_s is None else now_s)

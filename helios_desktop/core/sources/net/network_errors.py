@@ -1,4 +1,4 @@
-"""Maps the errors of aiohttp, ssl and the system to a `Failure`."""
+"""Convert aiohttp, ssl and OS exceptions to `Failure` objects."""
 
 import errno
 import socket
@@ -17,20 +17,20 @@ from helios_desktop.core.system.certificates import VerifyFailure, verify_failur
 from helios_system.compat import system_reason
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
-"""Connecting can raise these errors. The errors of ssl and timeouts are OSErrors."""
+"""Exceptions that connecting may raise. SSL errors and timeouts are subclasses of `OSError`."""
 NO_TLS: Final = Diagnosis.PORT_WITHOUT_TLS, "the port does not use TLS"
 _CLOSED: Final = "closed without a response"
 _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"})
-"""OpenSSL reports these reasons if a server answers a TLS handshake in plain text."""
+"""OpenSSL error reasons that indicate a plaintext reply to a TLS handshake."""
 
 
 def failure_of_request(error: BaseException, address: Address, proxy: Proxy | None) -> Failure:
-    """Return the failure for an exception of an HTTP request.
+    """Convert an HTTP request exception to a `Failure`, taking the proxy into account.
 
     Args:
-        error: An error of aiohttp, ssl or the system. Any other exception is raised again.
-        address: The server that the request was for.
-        proxy: The proxy that the request went through; None for a direct connection.
+        error: An aiohttp, ssl or OS error. Other exceptions are re-raised.
+        address: The target server.
+        proxy: The proxy used, or None for a direct connection.
     """
     if proxy is None:
         return failure_of_error(error, address)
@@ -45,9 +45,9 @@ def failure_of_request(error: BaseException, address: Address, proxy: Proxy | No
 
 
 def failure_of_error(error: BaseException, address: Address) -> Failure:
-    """Return the failure for an error of aiohttp, ssl or the system while connecting to `address`.
+    """Convert an aiohttp, ssl or OS error from connecting to `address` to a `Failure`.
 
-    An error of another kind is raised again.
+    Other exceptions are re-raised.
     """
     error = ssl_error_in(error) or error
     diagnosis = Diagnosis.NONE
@@ -62,7 +62,7 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
             cause = Cause.NOT_HELIOS
             text = f"{error.status}, {error.message}"
         case aiohttp.ClientResponseError():
-            # aiohttp could not parse the response. Its own message quotes it, so it is not used.
+            # Unparsable response. Avoid aiohttp's message, which quotes the response.
             cause = Cause.NOT_HELIOS
             text = "the response is not HTTP"
         case aiohttp.InvalidURL() | UnicodeError():
@@ -93,22 +93,22 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
 
 
 def _tunnel_doubt(cause: Cause, address: Address) -> Diagnosis:
-    """Return `LOCAL_PORT` if the failure may be that of a tunnel.
+    """Return `LOCAL_PORT` if a local tunnel may have caused the failure.
 
-    A tunnel refuses connections once it has ended, and closes them while its other end is down.
+    Connections are refused after a tunnel exits, and closed while its remote end is down.
     """
     may_be_tunnel = cause in {Cause.REFUSED, Cause.UNREACHABLE} and address.is_loopback and not address.is_socket
     return Diagnosis.LOCAL_PORT if may_be_tunnel else Diagnosis.NONE
 
 
 def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:
-    """Return the innermost `SSLError` in the chain of causes; None if there is none, or it only reports an EOF."""
+    """Return the innermost `SSLError` in the exception chain, or None if there is none or it is an EOF."""
     innermost = None
     while error is not None:
         if isinstance(error, ssl.SSLError):
             innermost = error
         error = error.__cause__
-    # The end of a connection is not a failure of TLS, even if the server did not announce it.
+    # A closed connection is not a TLS failure, even without a clean shutdown.
     return None if isinstance(innermost, ssl.SSLEOFError) else innermost
 
 
@@ -134,7 +134,7 @@ def _tls_problem(error: BaseException) -> tuple[Diagnosis, str]:
     if not isinstance(error, ssl.SSLError):
         return Diagnosis.NONE, str(error).removesuffix(".")
 
-    # WORKAROUND(truststore 0.10): some errors have only a text, without the attributes that OpenSSL sets.
+    # WORKAROUND(truststore 0.10): some errors have only a message, without the attributes that OpenSSL sets.
     # Remove the two `getattr` when all errors have them.
     text = str(error.args[-1]) if error.args else "closed during the handshake"
     if isinstance(error, ssl.SSLCertVerificationError):

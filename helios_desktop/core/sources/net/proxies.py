@@ -1,4 +1,4 @@
-"""Finds the HTTP proxy for an address in the environment: as curl does, unless its source has other rules."""
+"""Select an HTTP proxy from environment variables, following curl's rules unless the source overrides them."""
 
 import os
 import re
@@ -17,9 +17,9 @@ if TYPE_CHECKING:
     from yarl import URL
 
 FindProxy = Callable[[Address], tuple[str, str]]
-"""Returns the name and the value of the variable with the proxy for an address; ("", "") for none."""
+"""Function that returns the name and value of an address's proxy variable, or ("", "") for no proxy."""
 PROXY_FINDERS: Final[dict[str, FindProxy]] = {}
-"""This maps the name of each source to its `Source.find_proxy`."""
+"""`Source.find_proxy` functions, keyed by source name."""
 _CURL_VARIABLES: Final = {
     "http": ("http_proxy", "all_proxy", "ALL_PROXY"),  # curl ignores HTTP_PROXY, which a CGI request can set
     "https": ("https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"),
@@ -28,7 +28,7 @@ _CURL_VARIABLES: Final = {
 
 @dataclass(frozen=True, slots=True)
 class Proxy:
-    """A proxy, and the environment variable that names it. The URL can contain a password."""
+    """A proxy URL and the environment variable it came from. The URL may contain a password."""
 
     variable: str
     url: "URL" = field(repr=False)
@@ -37,31 +37,31 @@ class Proxy:
         """Return a `Cause.PROXY` failure.
 
         Args:
-            detail: What went wrong, without secrets. The name of the proxy's environment variable is appended.
+            detail: Error description, without secrets. The name of the proxy's environment variable is appended.
             diagnosis: A refinement of the cause, if any.
         """
         return Failure(Cause.PROXY, detail_of(f"{detail}; set by {self.variable}"), diagnosis=diagnosis)
 
     def refusal(self, status: int) -> Failure:
-        """Return the failure for an HTTP status that this proxy has sent."""
+        """Convert an HTTP error status from this proxy to a `Failure`."""
         needs_login = status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED
         return self.failure(status_text(status), Diagnosis.PROXY_NEEDS_LOGIN if needs_login else Diagnosis.NONE)
 
 
 def proxy_of(address: Address) -> Proxy | None:
-    """Return the proxy for `address`, None if it is connected to directly; this machine always is.
+    """Return the proxy for `address`, or None for a direct connection. Loopback addresses are never proxied.
 
-    Raises `CallError` if the URL is invalid, or the proxy is of a kind that is not supported.
+    Raises `CallError` if the proxy URL is invalid or has an unsupported scheme.
     """
     if address.is_loopback:
         return None
     variable, text = PROXY_FINDERS.get(address.source, _find_as_curl)(address)
     if not text:
         return None
-    from yarl import URL  # noqa: PLC0415 - it would delay each start
+    from yarl import URL  # noqa: PLC0415 - keeps startup fast
 
     if re.search(r"[/?#].*@", text.split("://", 1)[-1]):
-        # A part of the login would be taken for the host, and so be sent to DNS and shown in errors.
+        # Part of the credentials would be parsed as the host, leaking it to DNS and error messages.
         raise CallError(Proxy(variable, URL()).failure("invalid URL: percent-encode / ? # in its login"))
     with suppress(ValueError):
         url = URL(text if "://" in text else f"http://{text}")
@@ -71,17 +71,20 @@ def proxy_of(address: Address) -> Proxy | None:
 
 
 def through(proxy: Proxy | None) -> str:
-    """Return a suffix for a failure's detail, like ", through the proxy in https_proxy"; "" without a proxy."""
+    """Return a failure detail suffix such as ", through the proxy in https_proxy", or "" without a proxy."""
     return "" if proxy is None else f", through the proxy in {proxy.variable}"
 
 
 def first_set(*variables: str) -> tuple[str, str]:
-    """Return the name and the value of the first of these environment variables that is set; otherwise ("", "")."""
+    """Return the name and value of the first non-empty environment variable in `variables`, or ("", "")."""
     return next(((name, os.environ[name]) for name in variables if os.environ.get(name)), ("", ""))
 
 
 def _find_as_curl(address: Address) -> tuple[str, str]:
-    """In no_proxy, entries have no port, dots around them are ignored, and `*` counts only as the whole value."""
+    """Select the proxy variable using curl's rules.
+
+    `no_proxy` entries have no port, surrounding dots are ignored, and `*` is only valid as the entire value.
+    """
     _variable, text = first_set("no_proxy", "NO_PROXY")
     host = address.server_name.rstrip(".")
     is_bypassed = text == "*" or any(matches(host, entry.strip(".")) for entry in re.split(r"[\s,]+", text))
@@ -89,7 +92,7 @@ def _find_as_curl(address: Address) -> tuple[str, str]:
 
 
 def matches(host: str, entry: str) -> bool:
-    """Return whether an entry of `no_proxy` is the host itself, a parent domain, or a CIDR network that contains it."""
+    """Return whether a `no_proxy` entry matches the host exactly, as a parent domain or as a CIDR network."""
     if not is_ip(host):
         host = host.lower()
         entry = entry.lower()

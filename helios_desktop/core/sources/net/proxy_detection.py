@@ -1,4 +1,4 @@
-"""Recognizes the responses that a proxy or a web server sends instead of the server. Only titles are quoted."""
+"""Detect responses sent by a proxy or web server instead of the expected API. Only page titles are ever quoted."""
 
 import html
 import re
@@ -23,20 +23,20 @@ def is_web_page(headers: Mapping[str, str], body: str) -> bool:
 
 
 def page_title(body: str) -> str:
-    """Return the title in the HTML `body`; "" if it has none. The title is untrusted and can contain secrets."""
+    """Return an HTML page's title, or "" if it has none. The title is untrusted and may contain secrets."""
     found = _TITLE.search(body)
     return "" if found is None else html.unescape(found[1])
 
 
 def interception(status: int, location: str = "", host: str = "", *, is_foreign: bool) -> Failure | None:
-    """Return a failure if an HTTP response seems to come from a proxy or another web server; otherwise None.
+    """Return a failure if an HTTP response appears to come from a proxy or unrelated web server, or None otherwise.
 
     Args:
         status: The HTTP status of the response.
         location: The `Location` header. Only its scheme and host are shown, since the rest can contain a secret.
-        host: The host that got the request if the request was unencrypted; otherwise "".
-        is_foreign: The response has a form that the expected server never sends, such as a web page. If False,
-            only redirects, 407 and 511 count.
+        host: The target host for an unencrypted request, otherwise "".
+        is_foreign: Whether the response has a format that the expected server never sends, such as a web page. If
+            False, only redirects, 407 and 511 are detected.
     """
     text = status_text(status)
     if 300 <= status < 400:

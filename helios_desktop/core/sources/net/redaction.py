@@ -1,4 +1,4 @@
-"""Removes secrets from what a server sends: proxies and error pages often repeat the request."""
+"""Redact secrets from server responses, since proxies and error pages often echo the request."""
 
 import html
 import json
@@ -15,18 +15,18 @@ from helios_protocol.json_codec import decode_as
 from helios_protocol.messages import Malformed
 
 _MAX_REMEMBERED: Final = 16
-"""Pending responses cannot contain an older token than the last 16."""
+"""Number of recent secrets to keep. Pending responses cannot contain older tokens."""
 _MAX_SEARCHED_CHARACTERS: Final = 4_096
-"""This much of an error is searched for secrets. Far less is shown."""
+"""Maximum length of error text scanned for secrets. Far less is displayed."""
 _MAX_KEPT_CHARACTERS: Final = 65_536
-"""This much is kept of a message whose strings must be searched one by one."""
+"""Maximum length kept of a message whose strings must be scanned individually."""
 _MAX_FIELDS: Final = 16
-"""This many fields of ordinary data are searched for short secrets."""
+"""Maximum number of fields scanned for short secrets in a regular message."""
 _MAX_MATCHED_CHARACTERS: Final = 100_000
-"""A server chooses both its tokens and its errors, and can make them match at each position."""
+"""Limit on matching work. A malicious server can craft tokens and errors that match at every position."""
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
-"""A matching prefix of this length is hidden, whatever follows it."""
+"""Length at which a secret's prefix is redacted regardless of what follows it."""
 _MIN_TOKEN_CHARACTERS: Final = 16
 _KEY: Final = re.compile(r"[\w+/]{16}|[0-9a-f]{12}")
 _CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.)")
@@ -37,15 +37,15 @@ _TELLING_FIELDS: Final = re.compile(
     rf'((?:errors?|message|reason|password|token|secret)"\s*+:[\s\[]*+)({_STRING}(?:\s*+,\s*+{_STRING}(?!\s*:))*+)',
     re.IGNORECASE,
 )
-"""In these JSON fields, a server reports an error or repeats a login. A match has the name's end and the strings."""
+"""Pattern for JSON fields that may contain errors or echoed credentials. Captures the key's suffix and the values."""
 _GO_JSON: Final = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
 
 
 class Redactor:
-    """Replaces the secrets that it knows with "…", also if they are escaped as in JSON, HTML or a URL."""
+    """Replaces known secrets with "…", including their JSON-, HTML- and URL-escaped forms."""
 
     def __init__(self, *secrets: str) -> None:
-        """These secrets are always redacted."""
+        """Create a redactor with permanent secrets, which are never evicted."""
         self._permanent = frozenset[str]().union(*map(_spellings, secrets))
         self._recent: dict[str, frozenset[str]] = {}
         self._cookies = frozenset[str]()
@@ -60,7 +60,7 @@ class Redactor:
         self._collect()
 
     def set_cookies(self, cookies: Mapping[str, str]) -> None:
-        """Replace the cookies to redact, given as values by name.
+        """Set the cookies to redact, as a mapping from name to value.
 
         A value without its `name=` is redacted only if it looks like a random key, and not in ordinary data, because a
         load balancer's cookie can be the name of a node.
@@ -74,16 +74,16 @@ class Redactor:
         self._all = sorted(self._permanent.union(self._cookies, *self._recent.values()), key=len, reverse=True)
 
     def finds_secret(self, text: str) -> bool:
-        """Return whether the text may contain a secret, or the beginning of one."""
+        """Return whether the text may contain a secret or a prefix of one."""
         return self._hide(text) != text
 
     def detail(self, text: str) -> str:
-        """Return an error text on one short line, without secrets, also if only their beginning is in it."""
-        # Its end may be where the server has cut it off.
+        """Return an error message as one short line, with secrets and their prefixes redacted."""
+        # Append an ellipsis, since the server may have truncated the text in the middle of a secret.
         return detail_of(self._hide(text[:_MAX_SEARCHED_CHARACTERS] + " …").removesuffix(" …"))
 
     def error(self, text: str, kept: Collection[str | None] = ()) -> str:
-        """Redact secrets of any length in an error, or in a message that was not understood, and return the result.
+        """Redact secrets of any length from an error or unrecognized message.
 
         Args:
             text: Plain text or JSON. JSON remains valid, unless it is very long and so is truncated.
@@ -98,7 +98,7 @@ class Redactor:
         return self._hide_in_strings(text, kept)
 
     def data(self, text: str) -> str:
-        """Return the JSON text of an ordinary message with its secrets replaced by "…". For an error, use `error`.
+        """Redact secrets from a regular JSON message. Use `error` for error messages.
 
         Secrets of 16 or more characters are replaced everywhere. Shorter secrets are replaced only in fields such as
         "error", "message" and "password", because a short password can also be a node's name.
@@ -119,7 +119,7 @@ class Redactor:
             hidden = string if string in kept else self._hide(string)
             return found[0] if hidden == string else json.dumps(hidden, ensure_ascii=False)
 
-        # The limit on matches must hold for all strings together.
+        # The matching limit applies to all strings combined.
         is_searchable = len(text) <= _MAX_KEPT_CHARACTERS and self._hide(text) != "…"
         return _STRINGS.sub(hide, text) if is_searchable else '"…"'
 
@@ -145,18 +145,18 @@ class Redactor:
 
 
 def _is_secret(secret: str, text: str, start: int, end: int) -> bool:
-    """Return whether this part of the text, with which the secret begins, is more than a chance match."""
+    """Return whether `text[start:end]`, which matches a prefix of the secret, is more than a coincidence."""
     if end - start >= _MIN_PREFIX_CHARACTERS:
         return True
     if end - start < len(secret):
         return _CUT_OFF.match(text, end) is not None
-    # "node1" is not in "node10", and a few letters end many words.
+    # "node1" must not match "node10", and a very short secret must not match the end of a word.
     is_word_start = len(secret) >= _MIN_CHARACTERS or _WORD_START.match(text, start) is not None
     return is_word_start and not text[end : end + 1].isalnum()
 
 
 def _spellings(secret: str) -> frozenset[str]:
-    """Return the secret as it is, and escaped up to twice: a request in JSON can be quoted in an error in JSON."""
+    """Return the secret's raw, escaped and double-escaped forms. A JSON error may quote a JSON request."""
     if not secret:
         return frozenset()
     return frozenset(twice for text in _escaped(secret) for twice in _escaped(text) if twice)

@@ -1,4 +1,4 @@
-"""The retry policy: which failures are retried, and how long to wait before the next attempt."""
+"""Retry policy and backoff for failed connections."""
 
 import random
 from collections import Counter
@@ -14,15 +14,15 @@ FIRST_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0
 
 FIRST_RETRY_S: Final = 2.0
-"""What was rejected is retried after this time, which doubles up to `MAX_BACKOFF_S`."""
+"""Initial delay before retrying a rejected session. Doubles up to `MAX_BACKOFF_S`."""
 
 FIRST_LOGIN_RETRY_S: Final = 60.0
 
 MAX_LOGIN_RETRY_S: Final = 600.0
-"""With the doubling, at most 4 refused logins fall into 10 minutes. By default, fail2ban bans after 5."""
+"""Maximum login retry delay. The backoff allows at most 4 failed logins in 10 minutes; fail2ban's default is 5."""
 
 MAX_RETRY_AFTER_S: Final = 60.0
-"""A proxy can ask for a pause of hours with `Retry-After`, during maintenance that takes a minute."""
+"""Cap on `Retry-After`. A proxy may request a delay of hours for maintenance that takes a minute."""
 
 _REJECTIONS: Final = frozenset(
     {
@@ -40,16 +40,17 @@ _REJECTIONS: Final = frozenset(
 )
 
 _REJECTIONS_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS, Cause.INTERCEPTED})
-"""At first the address is probably wrong. If it has worked before, the network or the gateway may recover.
+"""Causes that count as rejections only until the first successful connection.
 
-A TLS failure is always retried, since the certificates at either end can be renewed at any time.
+Initially they suggest a wrong address; later, the network or gateway may recover. TLS failures are always retried,
+since either side's certificate may be renewed at any time.
 """
 
 _NO_LOGIN: Final = frozenset({Diagnosis.LOGIN_REQUIRED, Diagnosis.USER_REQUIRED})
 
 
 class Backoff:
-    """Computes when to retry: exponential backoff with full jitter.
+    """Exponential backoff with full jitter.
 
     Call one of the `after_*` methods when an attempt fails, and then wait until `retry_ns`.
 
@@ -57,9 +58,8 @@ class Backoff:
         rng: The source of the jitter.
 
     Attributes:
-        retry_ns: When the next attempt starts, on the clock of the `now_ns` passed to these methods; 0 until an
-            attempt is scheduled.
-        failures: How many attempts have failed in a row. The caller sets it to 0 to reset the backoff.
+        retry_ns: Time of the next attempt on the `now_ns` clock, or 0 if none has been scheduled.
+        failures: Number of consecutive failures. The caller sets it to 0 to reset the backoff.
     """
 
     def __init__(self, rng: random.Random) -> None:
@@ -78,7 +78,7 @@ class Backoff:
         self._wait(now_ns + int(retry_after_s * NS), FIRST_BACKOFF_S, window_s)
 
     def after_rate_limit(self, now_ns: int) -> None:
-        """Count a failure that this client caused by sending too much, and schedule a retry in 15 to 30 s.
+        """Count a rate limit failure and schedule a retry in 15 to 30 s.
 
         This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
         """
@@ -86,7 +86,7 @@ class Backoff:
         self._wait(now_ns, MAX_BACKOFF_S / 2, MAX_BACKOFF_S)
 
     def after_suspension(self, now_ns: int) -> None:
-        """Schedule a retry in 1 to 2 s, without counting a failure: this machine slept, and the gateway may be fine.
+        """Schedule a retry in 1 to 2 s after a system suspend, which does not count as a failure.
 
         This sets `retry_ns` and does not wait. `now_ns` can be on any clock; `retry_ns` is on the same clock.
         """
@@ -97,7 +97,7 @@ class Backoff:
 
 
 class Retries:
-    """Schedules the retries of one cluster's rejected sessions.
+    """Retry scheduler for a cluster's rejected sessions.
 
     Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
 
@@ -106,12 +106,12 @@ class Retries:
     When one such login succeeds, the others become due.
 
     Args:
-        has_user: Whether the program is interactive. If so, setup errors such as a missing login are retried only
+        has_user: Whether the application is interactive. If so, setup errors such as a missing login are retried only
             after some session has connected.
 
     Attributes:
-        waiting: The retry time by session name, in nanoseconds of the monitor's steady clock; None if the session waits
-            for the user.
+        waiting: The retry time by session name, in nanoseconds of the monitor's steady clock, or None if the session
+            needs user action.
     """
 
     def __init__(self, *, has_user: bool) -> None:
@@ -122,12 +122,12 @@ class Retries:
         self._login_attempts = 0
 
     def on_change(self, session: str, change: ConnectionChange, now_ns: int) -> ConnectionChange:
-        """Apply a change of a session's connection, and schedule a retry if it is a rejection.
+        """Process a session's connection change, scheduling a retry if it was rejected.
 
         Args:
             session: The session's name, which is its key in `waiting`.
-            change: The change as the session has announced it.
-            now_ns: The current time by the monitor's steady clock (`steady_ns`).
+            change: The change as reported by the session.
+            now_ns: The current time on the monitor's steady clock (`steady_ns`).
 
         Returns:
             The change to record and show. A rejection that will be retried becomes a backoff, with the time of the next
@@ -135,7 +135,7 @@ class Retries:
         """
         is_open = change.phase in RECEIVING
         self._is_proven = self._is_proven or is_open
-        # A socket can stay open after the renewal of its token was refused.
+        # A socket may stay open after its token renewal is rejected.
         if change.phase is Phase.REJECTED or (is_open and change.cause is Cause.BAD_CREDENTIALS):
             self._attempts[session] += 1
             self.waiting.pop(session, None)
@@ -153,13 +153,13 @@ class Retries:
         return change if is_open else replace(change, attempt=max(change.attempt, self._attempts[session]))
 
     def take_due(self, now_ns: int) -> list[str]:
-        """Return the names of the sessions to reconnect now, and postpone their next turn by `MAX_LOGIN_RETRY_S`.
+        """Return the names of sessions due to reconnect, and postpone their next retry by `MAX_LOGIN_RETRY_S`.
 
-        `now_ns` is the current time by the monitor's steady clock (`steady_ns`), as in `on_change`.
+        `now_ns` is the current time on the monitor's steady clock (`steady_ns`), as in `on_change`.
         """
         due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
         for session in due:
-            # In case it fails in the same way, and so announces no change.
+            # Fallback in case the session fails in the same way and therefore reports no change.
             self.waiting[session] = now_ns + int(MAX_LOGIN_RETRY_S * NS)
         return due
 
@@ -192,15 +192,16 @@ def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
 
 
 def needs_user(cause: Cause, *, has_worked: bool) -> bool:
-    """Return whether somebody probably has to change something. The session then stops, and `Retries` restarts it.
+    """Return whether a failure probably needs user action. The session then stops until `Retries` restarts it.
 
     Args:
-        cause: Why the connection failed.
-        has_worked: The session has received data before, so a response of the wrong server counts as temporary.
+        cause: The failure cause.
+        has_worked: Whether the session has received data before. If so, responses from the wrong server are treated as
+            transient.
     """
     return cause in _REJECTIONS or (cause in _REJECTIONS_AT_FIRST and not has_worked)
 
 
 def is_rejection(cause: Cause) -> bool:
-    """Return whether the server answered a login or refresh without a token. Another way to log in may work."""
+    """Return whether the server responded but issued no token, in which case another login method may work."""
     return cause in {*_REJECTIONS, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}

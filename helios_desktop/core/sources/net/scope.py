@@ -10,14 +10,14 @@ from helios_desktop.core.sources.net.tls import Tls
 
 @dataclass(frozen=True, order=True)
 class Destination:
-    """A host, on any port, and how its identity is verified. The field names are stored in the keyring.
+    """A host (on any port) and its TLS verification settings. The field names are stored in the keyring.
 
     Attributes:
         host: The normalized host name or IP address, or the path of a socket.
         is_encrypted: Whether the connection uses TLS.
         is_verified: Whether the server's certificate is verified.
-        ca_file: The absolute path of the trusted certificates; "" for the system's, or if nothing is verified.
-        server_name: The name expected in the certificate; "" for `host`, or if nothing is verified.
+        ca_file: Absolute path of the CA bundle, or "" if the system store is used or verification is off.
+        server_name: The name expected in the certificate, or "" if it is `host` or verification is off.
     """
 
     host: str
@@ -41,7 +41,7 @@ class Destination:
         return other.host == self.host and (other.is_encrypted or not self.is_encrypted)
 
     def with_options(self, options: Tls) -> "Destination":
-        """Return the destination that results if the non-empty settings of `options` override its own."""
+        """Return a copy with the non-empty TLS settings from `options` applied."""
         if not self.is_verified:
             return self
         if options.skips_verify:
@@ -95,7 +95,7 @@ class Scope:
         return replace(self, temporary=frozenset(approval.with_options(options) for approval in self.approved))
 
     def describe_change(self, destination: Destination) -> str:
-        """Return how a destination differs from the approved ones, such as "gw2: new host, no encryption"."""
+        """Describe how a destination differs from the approved ones, such as "gw2: new host, no encryption"."""
         previous = sorted(approval for approval in self.approved if approval.host == destination.host)
         if previous:
             return f"{destination.host}: {destination.security}, instead of {previous[0].security}"

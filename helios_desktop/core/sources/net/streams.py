@@ -1,4 +1,4 @@
-"""Opens a stream to a server: over TCP, a unix socket or a proxy, with or without TLS."""
+"""Open raw asyncio connections over TCP, Unix sockets or an HTTP proxy, with optional TLS."""
 
 import asyncio
 import base64
@@ -23,7 +23,7 @@ from helios_system.compat import IS_WINDOWS
 from helios_system.sockets import client_socket
 
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25
-"""After this time, the next IP address of a name is tried in parallel, as in aiohttp."""
+"""Delay before trying a host's next IP address in parallel (Happy Eyeballs), as in aiohttp."""
 _MAX_RECEIVED_BYTES: Final = 64 * 1024
 _IP_ADDRESS: Final = re.compile(r"[\d.]+|.*:.*")
 STATUS_LINE: Final = re.compile(rb"HTTP/1\.[01] (\d{3})")
@@ -31,12 +31,12 @@ END_OF_HEADERS: Final = b"\r\n\r\n"
 
 
 class Receiver(asyncio.Protocol):
-    """Keeps the first bytes that arrive on a stream, and how it ended.
+    """Protocol that buffers the first bytes of a stream and records how the connection closed.
 
     Attributes:
-        received: The first 64 KiB at most.
+        received: Up to the first 64 KiB of data.
         is_lost: Whether the connection has ended.
-        error: The error that ended the connection; None while it is open, or after a clean close.
+        error: The error that ended the connection, or None if it is open or closed cleanly.
     """
 
     def __init__(self) -> None:
@@ -51,7 +51,7 @@ class Receiver(asyncio.Protocol):
         self._changed.set()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Set `is_lost`, store `exc` in `error` (None for a clean close), and end `wait_for`. Called by asyncio."""
+        """Record the close and its error, if any, and wake `wait_for`. Called by asyncio."""
         self.is_lost = True
         self.error = exc
         self._changed.set()
@@ -59,7 +59,7 @@ class Receiver(asyncio.Protocol):
     async def wait_for(self, mark: bytes = b"") -> None:
         """Wait until `mark` has arrived (any data if it is empty), the connection ends, or the buffer is full.
 
-        There is no timeout, and a lost connection raises nothing. Check `received` and `error` afterwards.
+        There is no timeout, and a lost connection does not raise. Check `received` and `error` afterwards.
         """
         while not (
             self.is_lost or (self.received and mark in self.received) or len(self.received) == _MAX_RECEIVED_BYTES
@@ -71,12 +71,12 @@ class Receiver(asyncio.Protocol):
 async def open_stream(
     address: Address, protocol: asyncio.Protocol, tls: ssl.SSLContext | None = None, server_name: str = ""
 ) -> asyncio.Transport:
-    """Connect to a server, through the environment's proxy if there is one. There is no time limit.
+    """Connect to a server, through the environment's proxy if there is one. There is no timeout.
 
     Args:
-        address: The server. Its scheme does not turn on TLS.
+        address: The server. Its scheme does not enable TLS.
         protocol: Receives the data.
-        tls: The TLS context; None for an unencrypted stream.
+        tls: The TLS context, or None for an unencrypted stream.
         server_name: The name that the server's certificate must have. It is used only with `tls`.
 
     Returns:
@@ -97,7 +97,7 @@ async def open_stream(
             transport = secured or transport
         if receiver.is_lost or transport.is_closing():
             raise receiver.error or ConnectionResetError
-        # The server can send something before this task continues.
+        # The server may have sent data before this task resumed.
         transport.set_protocol(protocol)
         protocol.connection_made(transport)
         if receiver.received:
@@ -107,7 +107,7 @@ async def open_stream(
 
 
 def certificate_of(transport: asyncio.Transport) -> X509 | None:
-    """Return the certificate that the server has presented, trusted or not; None if there is none."""
+    """Return the server's certificate, whether trusted or not, or None if it sent none."""
     connection = transport.get_extra_info("ssl_object")
     return None if connection is None else read_der(connection.getpeercert(binary_form=True) or b"")
 
@@ -140,9 +140,9 @@ def _tls_options(server_name: str) -> dict[str, Any]:
 
 
 async def _connect_socket(address: Address) -> socket.socket:
-    """Return a socket that is connected to one of the host's IP addresses. They are tried as aiohttp does."""
+    """Connect a socket to one of the host's IP addresses using Happy Eyeballs, as aiohttp does."""
     if _IP_ADDRESS.fullmatch(address.host):
-        # This asks no name server, so it needs no thread.
+        # No DNS lookup is involved, so this does not block.
         infos = socket.getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST)
     else:
         infos = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
@@ -150,7 +150,7 @@ async def _connect_socket(address: Address) -> socket.socket:
 
 
 async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:
-    """Return a stream that the proxy forwards, and what has arrived from the server. Raises `CallError`."""
+    """Open a CONNECT tunnel, returning its transport and a receiver with any early data. Raises `CallError`."""
     url = proxy.url
     scheme: Scheme = "https" if url.scheme == "https" else "http"
     server = Address(scheme, url.raw_host or "", url.port or 0)

@@ -1,4 +1,4 @@
-"""TLS for all sources: the trusted certificates, the client certificate, and their renewal without a restart."""
+"""TLS client settings and SSL contexts, with automatic reloading of renewed certificates."""
 
 import errno
 import functools
@@ -18,7 +18,7 @@ from helios_desktop.core.system.certificates import system_context
 
 HTTP_1: Final = "http/1.1"
 HTTP_2: Final = "h2"
-"""These are the names of the protocols in ALPN."""
+"""ALPN protocol identifiers."""
 
 NOT_VERIFIED: Final = "Certificates are not verified, so anyone on the network path can pose as this cluster."
 NOT_VERIFIED_ADVICE: Final = "Set a CA file instead of skipping the verification."
@@ -27,19 +27,19 @@ _log = logging.getLogger(__name__)
 
 
 class TrustError(ValueError):
-    """The CA file, the client certificate or its key cannot be used. The message is a sentence for the user."""
+    """Raised when the CA file, client certificate or key is unusable. The message is user-facing."""
 
 
 @dataclass(frozen=True)
 class Tls:
-    """The TLS settings for the servers of one cluster. Files are in PEM format, "" for none.
+    """TLS settings for a cluster's servers. Files are in PEM format; an empty path means unset.
 
     Attributes:
         ca_file: Certificates to trust instead of the system's.
         cert_file: The client certificate.
-        key_file: The client's private key; "" if it is in `cert_file`.
-        server_name: The name in the servers' certificates, "" for the host of each address.
-        skips_verify: Accept any certificate, so that anyone on the network path can pose as the server.
+        key_file: The client's private key, or "" if it is in `cert_file`.
+        server_name: Name expected in server certificates, or "" to use each address's host.
+        skips_verify: Whether to accept any certificate, which allows man-in-the-middle attacks.
     """
 
     ca_file: str = ""
@@ -50,22 +50,21 @@ class Tls:
     _contexts: dict[str, tuple[object, ssl.SSLContext]] = field(
         default_factory=dict, init=False, repr=False, compare=False
     )
-    """Per protocol, this has the last version of the files tried, and the last context that could be loaded."""
+    """Per-protocol cache of the file versions last tried and the last successfully loaded context."""
 
     @property
     def is_requested(self) -> bool:
-        """Whether there is a setting that makes sense only with TLS."""
+        """Whether any TLS option is set."""
         return self != Tls()
 
     def name_of(self, address: Address) -> str:
-        """Return the name that the certificate of this server must have."""
+        """Return the host name to verify the server's certificate against."""
         return self.server_name or address.server_name
 
     def context(self, protocol: str = HTTP_1) -> ssl.SSLContext:
-        """Return the context for a new connection. It is the same object until one of the files changes.
+        """Return a cached SSL context, reloading it if any certificate file has changed.
 
-        Certificate and key are never renewed at the same instant. So if the files cannot be loaded, the last context
-        stays in use.
+        The certificate and key are not replaced atomically, so the previous context is kept if reloading fails.
 
         Args:
             protocol: The ALPN protocol to offer: `HTTP_1` or `HTTP_2`.
@@ -97,7 +96,7 @@ class Tls:
         path = self.ca_file
         try:
             with _readable(path) as ca_file:
-                # macOS rejects some certificates even without verification, so that is left to OpenSSL, too.
+                # macOS rejects some certificates even with verification off, so use OpenSSL in that case too.
                 context = ssl.create_default_context(cafile=ca_file) if path or self.skips_verify else system_context()
             if self.cert_file:
                 path = self.cert_file
@@ -115,10 +114,10 @@ class Tls:
                 path = self.key_file
             reason = error.strerror or os.strerror(error.errno or 0)
             raise TrustError(f"Cannot read {path}: {reason}. Check the path and its permissions.") from None
-        except ValueError:  # the file of saved clusters can contain a null character
+        except ValueError:  # a path from the saved clusters file may contain a null character
             raise TrustError(f"Cannot read {path}: invalid file name. Check the path and its permissions.") from None
 
-        # Go, and so etcdctl, accepts a CA without a key usage, and trusts an intermediate CA by itself.
+        # Match Go and etcdctl, which accept a CA without a key usage and trust an intermediate CA without its root.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         if self.skips_verify:
@@ -135,22 +134,23 @@ class Tls:
         return f"{path} and its private key do not match, or are not PEM files. Check both."
 
     def _no_password(self) -> str:
-        """Prevent OpenSSL from asking for the password of a key at the terminal."""
+        """Raise `TrustError` instead of letting OpenSSL prompt for a key passphrase on the terminal."""
         path = self.key_file or self.cert_file
         raise TrustError(f"The private key in {path} is encrypted. Use a key without a passphrase.")
 
 
 SYSTEM_TLS: Final = Tls()
-"""These are the settings for servers that belong to no cluster, such as proxies and webhooks."""
+"""Default TLS settings for servers outside any cluster, such as proxies and webhooks."""
 
 
 @contextmanager
 def _readable(path: str) -> Iterator[str]:
-    """Yield a path that can be read once, also if this is a pipe that was read before, as with `<(…)` in a shell.
+    """Yield a readable path for `path`, even if it is an already consumed pipe, as with the shell's `<(…)`.
 
-    The copy is another pipe, since a private key must not reach the disk. Raises OSError.
+    Pipe contents are cached and replayed through a new pipe, so that private keys never reach the disk. Raises
+    `OSError`.
     """
-    if not path or not Path(path).is_fifo():  # "" would be the current folder, which may be forbidden
+    if not path or not Path(path).is_fifo():  # "" means the working directory, which may be inaccessible
         yield path
         return
     content = _pipe_content(path)
@@ -160,7 +160,7 @@ def _readable(path: str) -> Iterator[str]:
         with os.fdopen(writing, "wb") as pipe:
             pipe.write(content)
 
-    threading.Thread(target=fill, daemon=True).start()  # a bundle of CAs is larger than a pipe's buffer
+    threading.Thread(target=fill, daemon=True).start()  # a CA bundle can exceed the pipe buffer
     try:
         yield f"/dev/fd/{reading}"
     finally:
@@ -174,7 +174,7 @@ def _pipe_content(path: str) -> bytes:
 
 
 def _version(path: str) -> object:
-    """Return a value that changes if the file is written or replaced, or a link to it is."""
+    """Return a fingerprint that changes when the file is modified or replaced, or a symlink is retargeted."""
     try:
         status = Path(path).stat()
     except (OSError, ValueError):
@@ -183,7 +183,7 @@ def _version(path: str) -> object:
 
 
 def client_certificate(tls: Tls) -> X509 | None:
-    """Return the client certificate as it is in its file now; None if there is none."""
+    """Read the current client certificate from disk, or return None if it is unavailable."""
     try:
         with _readable(tls.cert_file) as path:
             return read_pem(Path(path).read_bytes()) if path else None

@@ -1,4 +1,4 @@
-"""Finds out what exactly is wrong with TLS. The first error rarely says that, so this connects once more."""
+"""Diagnose TLS failures with probe connections, since the original error rarely identifies the cause."""
 
 import asyncio
 import ssl
@@ -19,19 +19,19 @@ from helios_system.timeouts import wait_at_most
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
-"""A rejection can arrive this long after the handshake, in addition to twice the time of the handshake."""
+"""Time to wait for a post-handshake rejection, in addition to twice the handshake duration."""
 _HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
-"""This is the preface, with empty settings. It is not a request, but any HTTP server responds to it."""
+"""HTTP/2 connection preface with empty settings. It is not a request, but any HTTP server responds to it."""
 _TLS_ALERT: Final = b"\x15"
 _MAX_HOSTS: Final = 5
 _ANY_SERVER: Final = Tls(skips_verify=True)
 
 
 async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
-    """Return the failure for a connection error. This may connect again, for up to `PROBE_TIMEOUT_S`.
+    """Convert a connection error to a `Failure`, probing the server for up to `PROBE_TIMEOUT_S` if needed.
 
     Args:
-        error: An error of aiohttp, ssl or the system. Any other exception is raised again.
+        error: An aiohttp, ssl or OS error. Other exceptions are re-raised.
         address: The server.
         tls: The settings of the failed attempt.
     """
@@ -47,7 +47,7 @@ async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
 
 
 async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
-    """Connect again to find out why a server has closed a new connection without a response.
+    """Probe a server to determine why it closed a new connection without responding.
 
     This takes at most `PROBE_TIMEOUT_S` plus `REJECTION_WITHIN_S`. A timeout or a network error returns None.
 
@@ -76,7 +76,8 @@ async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) ->
 async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
     """Connect to test whether the server rejects the client's certificate, or the lack of one.
 
-    With TLS 1.3, that happens after the handshake. A client that writes then often sees only a broken pipe.
+    With TLS 1.3, the rejection arrives after the handshake, so a client that writes immediately often sees only a
+    broken pipe.
 
     Connecting has no timeout, so the caller must set one. The connection is closed before this returns.
 
@@ -86,7 +87,7 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
         protocol: The ALPN protocol to offer.
 
     Returns:
-        Why the server rejects this client; None if it does not.
+        The failure, or None if the server accepts the client.
 
     Raises:
         CallError: The proxy failed.
@@ -118,7 +119,7 @@ def rejection(error: BaseException | None, address: Address, tls: Tls) -> Failur
         tls: The settings that were used.
 
     Returns:
-        The failure; None if `error` is not such an alert.
+        The failure, or None if `error` is not such an alert.
     """
     return _failure(address, *_client_problem(tls)) if _is_rejection(error, tls) else None
 
@@ -128,7 +129,7 @@ def _failure(address: Address, diagnosis: Diagnosis, text: str) -> Failure:
 
 
 def _is_rejection(error: BaseException | None, tls: Tls) -> bool:
-    """Return whether the error is the server's alert about our certificate."""
+    """Return whether the error is a TLS alert about the client certificate."""
     if not isinstance(error, ssl.SSLError):
         return False
 
@@ -144,7 +145,7 @@ def _has_hung_up(error: BaseException) -> bool:
 
 
 def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
-    """Return why the server may have rejected the client certificate."""
+    """Return the most likely diagnosis and message for a rejected client certificate."""
     if not tls.cert_file:
         return Diagnosis.CLIENT_CERTIFICATE_REQUIRED, "the server requires a client certificate"
     try:
@@ -170,12 +171,12 @@ def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
 
 
 async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> tuple[Diagnosis, str] | None:
-    """Return what is wrong with the server's certificate; None if the error's message is all that is known."""
+    """Fetch the server's certificate and diagnose it, or return None if nothing more specific can be determined."""
     name = tls.name_of(address)
     certificate = None
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S):
-            # The server gets no client certificate, because it is not trusted.
+            # Do not send the client certificate to an untrusted server.
             transport = await open_stream(address, Receiver(), _ANY_SERVER.context(), name)
         certificate = certificate_of(transport)
         transport.abort()
@@ -193,7 +194,7 @@ async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> 
         text = f"certificate not trusted: it is not valid for {name}, but for {hosts or 'no host name'}"
         return Diagnosis.WRONG_SERVER_NAME, text
 
-    # A date is wrong, which can also be in the certificate of a CA.
+    # A validity period check failed, possibly on a CA certificate.
     if certificate.expires_s < time.time():
         text = f"the server's certificate has expired: it was valid until {_date(certificate.expires_s)}"
         return Diagnosis.SERVER_CERTIFICATE_EXPIRED, text

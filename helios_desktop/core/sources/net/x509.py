@@ -1,6 +1,6 @@
-"""Reads what messages need from a certificate. Nothing is verified.
+"""Parse X.509 certificates for diagnostic messages, without verifying them.
 
-Python's `ssl` decodes only the certificate of a server that it trusts, but the interesting ones are the others.
+Python's `ssl` module only decodes trusted certificates, but diagnostics mostly concern untrusted ones.
 """
 
 import base64
@@ -15,13 +15,13 @@ _MAX_NAME_CHARACTERS: Final = 64
 
 
 class X509(NamedTuple):
-    """A certificate. All its texts are printable and short.
+    """Summary of an X.509 certificate. All strings are sanitized and truncated.
 
     Attributes:
         subject: The owner's common name, otherwise the organisation.
         issuer: The CA's common name, otherwise the organisation.
-        valid_from_s: The start of the validity, in seconds since the epoch.
-        expires_s: The end of the validity, in seconds since the epoch.
+        valid_from_s: Start of the validity period, as Unix time.
+        expires_s: End of the validity period, as Unix time.
         hosts: The DNS names and IP addresses among the subject alternative names.
         is_for_clients: Whether the extended key usage is absent, or allows client authentication.
     """
@@ -35,7 +35,7 @@ class X509(NamedTuple):
 
 
 def read_pem(content: bytes) -> X509 | None:
-    """Return the first certificate in a PEM file; None if there is none."""
+    """Parse the first certificate in PEM data, or return None if it is missing or malformed."""
     match = _PEM.search(content)
     try:
         return None if match is None else read_der(base64.b64decode(match[1]))
@@ -44,9 +44,9 @@ def read_pem(content: bytes) -> X509 | None:
 
 
 def read_der(content: bytes) -> X509 | None:
-    """Parse one certificate in binary DER encoding (see `read_pem` for PEM); None if it is malformed."""
-    from cryptography import x509  # noqa: PLC0415 - few starts need it
-    from cryptography.x509.oid import ExtendedKeyUsageOID  # noqa: PLC0415 - the same
+    """Parse a DER-encoded certificate, or return None if it is malformed."""
+    from cryptography import x509  # noqa: PLC0415 - rarely needed
+    from cryptography.x509.oid import ExtendedKeyUsageOID  # noqa: PLC0415 - rarely needed
 
     def name_of(name: x509.Name) -> str:
         attributes = name.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
@@ -54,7 +54,7 @@ def read_der(content: bytes) -> X509 | None:
         return _short(attributes[-1].value if attributes else "") or "without a name"
 
     try:
-        # The library warns of each deviation from RFC 5280, and a server must not write to the terminal.
+        # Suppress RFC 5280 warnings, which would let an untrusted server trigger terminal output.
         with warnings.catch_warnings(action="ignore"):
             certificate = x509.load_der_x509_certificate(content)
             subject = name_of(certificate.subject)
