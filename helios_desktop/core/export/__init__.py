@@ -1,1 +1,1 @@
-"""Files for other people and programs: the timeline as CSV, Markdown, JSON Lines or a log, and the HTML report."""
+"""Timeline exports (CSV, Markdown, JSON and log formats) and the HTML incident report."""

@@ -1,4 +1,4 @@
-"""The columns of the CSV export, and rows (RFC 4180) that a spreadsheet shows unchanged."""
+"""CSV export columns and spreadsheet-safe row formatting (RFC 4180)."""
 
 import csv
 import io
@@ -17,22 +17,25 @@ from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS, EpochNs
 
 BYTE_ORDER_MARK: Final = "\ufeff"
-"""A CSV file begins with this mark. Without it, Excel does not read UTF-8."""
+"""Prefix for CSV files, which Excel needs in order to detect UTF-8."""
 _SIGNS: Final = "-=+@\uff1d\uff0b\uff0d\uff20"
-"""A formula begins with one of these. The last four are the full-width forms, which Excel also accepts (OWASP)."""
+"""Characters that start a formula, including the four full-width forms that Excel accepts (OWASP)."""
 _FORMULA: Final = f'(?=[ "]*[{_SIGNS}])'
 _FORMULA_STARTS: Final = {
     delimiter: re.compile(rf"\A(?=[\t\r\n])|(?:\A|[{others}|\r\n]){_FORMULA}")
     for delimiter, others in {",": ";\t", "\t": ";,"}.items()
 }
-"""The key is the file's delimiter. A spreadsheet that splits at another one ignores the quotes around our cells."""
+"""Patterns that locate formula injection points, keyed by the file's delimiter.
+
+They also match after other delimiters, because a spreadsheet that splits on those ignores the cell quoting.
+"""
 _SEPARATOR_IN_JSON: Final = re.compile(f"[;|]{_FORMULA}")
 _CONVERTED: Final = re.compile(
     r"(?!(?:0|[1-9]\d{0,10})\Z)\d+(?:[.,:/-]\d+){0,2}(?:e[+-]?\d+)?", re.IGNORECASE | re.ASCII
 )
-"""A spreadsheet would change these names into a date or another number: 1-2, 0012, 12e3 or 16 digits."""
+"""Pattern for names that a spreadsheet would coerce to a date or number, such as 1-2, 0012, 12e3 or 16 digits."""
 _MAX_CELL_LENGTH: Final = 32_767
-"""Excel splits a row that has a longer cell."""
+"""Excel's cell length limit. A longer cell splits the row."""
 
 
 class _Record(NamedTuple):
@@ -77,7 +80,7 @@ CSV_COLUMNS: Final[dict[str, Callable[[_Record], str | float]]] = {
 
 
 def csv_header() -> str:
-    """Return the names in `CSV_COLUMNS` as a comma-separated line that ends with CRLF."""
+    """Return the CRLF-terminated CSV header line."""
     return table_line(CSV_COLUMNS)
 
 
@@ -87,21 +90,21 @@ def spreadsheet_time(at: datetime) -> str:
 
 
 def subjects_of(row: Row, event: Event | None) -> tuple[str, ...]:
-    """Return whom a row is about: its nodes, or else the server that sent its event, or else "cluster".
+    """Return a row's subjects: its nodes, falling back to the server that sent its event, then to "cluster".
 
-    `event` is the event behind the timeline row; None if the row has none, as for a note.
+    `event` is the row's underlying event, or None for rows without one, such as notes.
     """
     server = "" if event is None or event.is_derived else subject_of(event)
     return row.nodes or (server or "cluster",)
 
 
 def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
-    """Return the cells of `CSV_COLUMNS` as a line that ends with CRLF.
+    """Format a timeline row as a CRLF-terminated CSV line.
 
     Args:
         row: The timeline row.
-        event: The row's event; None if it has none.
-        zone: The time zone; None for local time.
+        event: The row's event, or None if it has none.
+        zone: The time zone, or None for local time.
     """
     data, extra = (row_data(row), {}) if event is None else event_data(event)
     record = _Record(row=row, event=event, zone=zone, data=data, extra=extra)
@@ -109,10 +112,11 @@ def csv_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
 
 
 def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:
-    """Return the cells as a line for spreadsheets, which ends with CRLF.
+    """Format cells as a spreadsheet-safe, CRLF-terminated line.
 
     Args:
-        cells: The values. A text is cut to Excel's limit, and gets an apostrophe if it could run as a formula.
+        cells: The values. Strings are truncated to Excel's limit, and potential formulas are escaped with an
+            apostrophe.
         delimiter: A comma or a tab. No other delimiter is supported.
     """
     line = io.StringIO(newline="")
@@ -123,7 +127,7 @@ def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:
 
 
 def _safe_cell(text: str, delimiter: str) -> str:
-    """Return a text that Excel neither cuts into two rows nor executes as a formula."""
+    """Escape potential formulas and truncate the text to Excel's cell limit."""
     text = _FORMULA_STARTS[delimiter].sub(r"\g<0>'", text)
     return text if len(text) <= _MAX_CELL_LENGTH else text[: _MAX_CELL_LENGTH - 1] + "…"
 

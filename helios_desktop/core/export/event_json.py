@@ -1,7 +1,7 @@
-"""An event or a row as a JSON object: a line of `tail --json` and of the JSON Lines export (docs/reference/events.md).
+"""JSON serialization of events and timeline rows, for `tail --json` and exports (docs/reference/events.md).
 
-`data` has the documented keys, whichever API the gateway speaks, and null for what it did not report. `extra` has
-everything else that it sent, unchanged. Times are RFC 3339 in UTC, durations are in seconds.
+`data` contains the documented keys regardless of the gateway's dialect, with null for unreported values. `extra`
+contains any other received fields, unchanged. Times are RFC 3339 in UTC, and durations are in seconds.
 """
 
 from collections.abc import Callable
@@ -19,24 +19,27 @@ from helios_protocol.messages import CustomMetrics, StateChange
 from helios_protocol.timestamps import NS, format_timestamp, timestamp_or_none
 
 _ENVELOPE: Final = frozenset({"type", "timestamp", "data"})
-"""These are the documented keys of a message."""
+"""Documented top-level message keys."""
 
 _decode_json: Final[Callable[[str], Any]] = msgspec.json.Decoder().decode
 
 
 def json_line(value: object) -> str:
-    """Return the value as JSON with a newline."""
+    """Encode a value as newline-terminated JSON."""
     return msgspec.json.encode(value).decode() + "\n"
 
 
 def row_record(row: Row, event: Event | None) -> dict[str, object]:
-    """Return a row as a JSON object, with the keys of `event_record` and with `kind`.
+    """Convert a timeline row to a JSON object with the same keys as `event_record`, plus `kind`.
 
-    `event` is the event behind the timeline row; None if the row has none, as for a note.
+    `event` is the row's underlying event, or None for rows without one, such as notes. `received_at` is the row's start
+    time. The optional keys are:
 
-    `received_at` is when it happened or began. These keys are optional: `nodes`, if it is about several; `duration`,
-    as the window shows it; `duration_s`, how long it lasted at least; `end`, a time or "unknown"; and `ongoing`, which
-    is true if it was not over.
+    - `nodes`: the affected nodes, if there is more than one.
+    - `duration`: the duration as displayed in the GUI.
+    - `duration_s`: a lower bound on the duration.
+    - `end`: the end time, or "unknown".
+    - `ongoing`: true if the row had not ended.
     """
     record = _record(row, event) | {"kind": row.kind.value}
     optional = {
@@ -49,12 +52,15 @@ def row_record(row: Row, event: Event | None) -> dict[str, object]:
 
 
 def event_record(event: Event) -> dict[str, object]:
-    """Return the event as a JSON object. Scripts read its keys, so the changelog lists each change.
+    """Convert an event to a JSON object. Scripts depend on the keys, so list any change in the changelog.
 
-    `timestamp` is the gateway's own text, or null if it sent none; all other times outside `data` and `extra` are by
-    our clock. These keys are optional: `extra`, if the gateway sent more than `data` has; `derived`, which is true if
-    the event was inferred; `evidence`, the observations that it was inferred from, oldest first; and with it
-    `interval`, in which the event happened.
+    `timestamp` is the gateway's original string, or null if it sent none. All other times outside `data` and `extra`
+    use the local clock. The optional keys are:
+
+    - `extra`: received fields that are not in `data`.
+    - `derived`: true if the event was inferred.
+    - `evidence`: the observations it was inferred from, oldest first.
+    - `interval`: the time range in which the event occurred. Accompanies `evidence`.
     """
     return _record(event_row(0, event), event)
 
@@ -89,15 +95,15 @@ def _record(row: Row, event: Event | None) -> dict[str, object]:
 
 
 def is_derived(row: Row, event: Event | None) -> bool:
-    """Return whether the row was inferred: no server sent it, and no user wrote it.
+    """Return whether the row was inferred, rather than sent by a server or written by a user.
 
-    `event` is the event behind the timeline row; None if the row has none, as for a note.
+    `event` is the row's underlying event, or None for rows without one, such as notes.
     """
     return row.note is None if event is None else event.is_derived
 
 
 def row_data(row: Row) -> dict[str, object] | None:
-    """Return the JSON `data` of a row without an event: its outage or its fault; None if it has neither.
+    """Return the JSON `data` for an outage or fault row, or None for other rows.
 
     An outage has the keys `since`, `until`, `outage_s` and `proved` (see `Outage.record`). A fault has `node_id`,
     `cause`, `probable`, `since`, `until` and `detail` (see `Fault.record`).
@@ -119,9 +125,9 @@ def event_data(event: Event) -> tuple[Any, dict[str, Any]]:
 
 
 def evidence_record(observation: Observation) -> dict[str, object]:
-    """Return what identifies an observation: `reported_by`, `connection` (its number), `received_at` and `kind`.
+    """Return a JSON reference to an observation: `reported_by`, `connection` (the epoch), `received_at` and `kind`.
 
-    A message also has its `type`, a REST response its `source` (the request), and a change of connection its `phase`.
+    Messages also include `type`, REST responses and log lines `source`, and connection changes `phase`.
     """
     record: dict[str, object] = {
         "reported_by": observation.observer,
@@ -145,7 +151,7 @@ def evidence_record(observation: Observation) -> dict[str, object]:
 
 
 def _extra(event: Event, data: Any) -> dict[str, Any]:
-    """Return what the received message has beyond the documented keys in `data`."""
+    """Return the received message's fields that are not represented in `data`."""
     if isinstance(event.body, CustomMetrics) and event.body.removed:
         return {"removed": list(event.body.removed)}
     if event.is_derived or event.observation.kind is not Kind.FRAME or event.type == "malformed":
@@ -173,7 +179,7 @@ def _extra(event: Event, data: Any) -> dict[str, Any]:
 
 
 def _extra_of_metrics(received: Any, data: Any, *, has_all_metrics: bool) -> dict[str, Any]:
-    # Names of metrics are keys here. They get a table of their own, so that none replaces a key of the envelope.
+    # Nest metrics under their own key, so that a metric name cannot collide with an envelope key.
     table = received if isinstance(received, dict) else {}
     if has_all_metrics:
         extra = {key: value for key, value in table.items() if key != "metrics"}
@@ -188,7 +194,7 @@ def _extra_of_metrics(received: Any, data: Any, *, has_all_metrics: bool) -> dic
 
 
 def _missing_in(data: Any, received: Any) -> dict[str, Any]:
-    """Return the keys of `received` that `data` lacks or has with another value, at any depth."""
+    """Recursively collect the entries of `received` that are missing or different in `data`."""
     missing: dict[str, Any] = {}
     if not isinstance(received, dict):
         return missing
@@ -209,7 +215,7 @@ def _missing_in(data: Any, received: Any) -> dict[str, Any]:
 def _is_equal(received: Any, known: Any) -> bool:
     if received is None or received == "" or received == known:
         return True
-    # `data` has sorted peer ids, because a Helios gateway sends them in random order (wire.md §3.1).
+    # Peer IDs in `data` are sorted, because a Helios gateway sends them in random order (wire.md §3.1).
     return (
         isinstance(received, list) and isinstance(known, list) and sorted(map(str, received)) == sorted(map(str, known))
     )

@@ -1,6 +1,6 @@
-"""Where exported rows come from: a journal or recording, and the events in memory that are not saved there yet.
+"""Data source for exports, combining a journal or recording with in-memory events that have not been saved yet.
 
-The window and the command line use the same source for a live cluster, a replay and a file.
+Used by both the GUI and the CLI for live clusters, replays and files.
 """
 
 import threading
@@ -22,11 +22,11 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import LiveFeed, LiveUpdate, Timeline
 
 EVERYTHING: Final = EventFilter()
-"""This filter selects all events."""
+"""Filter that matches all events."""
 
 
 class TimelineCache:
-    """Lets the count, the preview and the file of one export share a timeline, one thread at a time."""
+    """Lock-protected timeline cache shared by an export's row count, preview and output."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -35,7 +35,7 @@ class TimelineCache:
 
     @contextmanager
     def use(self, source: "EventSource") -> Iterator[tuple[JournalReader | None, Timeline]]:
-        """Yield the reader and the timeline of `source`. Between two uses, no transaction holds up the journal."""
+        """Yield the reader and timeline for `source`. No journal transaction is held between uses."""
         try:
             with self._lock, ExitStack() as stack:
                 if self._opened is None:
@@ -55,7 +55,7 @@ class TimelineCache:
                 self.close()
 
     def close(self) -> None:
-        """Close the file, as soon as no thread uses it."""
+        """Close the file, deferring until the current user is done if it is in use."""
         self._is_closed = True
         if self._lock.acquire(blocking=False):
             if self._opened is not None and self._opened[0] is not None:
@@ -66,15 +66,15 @@ class TimelineCache:
 
 @dataclass(frozen=True)
 class EventSource:
-    """The input of an export: a file, events in memory, or both.
+    """Export input: a file, in-memory events, or both.
 
     Attributes:
-        path: The journal or recording; None if all events are in memory.
-        live: The events in memory, and the current state; None if the file has everything.
-        cluster: The name of the cluster; "" to use the name in the file.
-        addresses: The addresses of the gateways; empty to use those in the file.
-        dropped: The number of older events that were dropped, if they were only in memory.
-        kept: Keeps the timeline from one `open` to the next; None to build it each time.
+        path: The journal or recording, or None if all events are in memory.
+        live: In-memory events and the current state, or None if the file is complete.
+        cluster: Cluster name, or "" to use the name stored in the file.
+        addresses: Gateway addresses, or empty to use the addresses stored in the file.
+        dropped: Number of older events evicted from memory without being saved.
+        kept: Timeline cache to reuse across `open` calls, or None to rebuild the timeline each time.
     """
 
     path: Path | None
@@ -86,14 +86,14 @@ class EventSource:
 
     @contextmanager
     def open(self, query: Query) -> Iterator["SourceReader"]:
-        """Open the source for one thread. What is recorded in the meantime is not read.
+        """Open a snapshot of the source for use by one thread. Data recorded after opening is not visible.
 
         Yields:
-            A reader of the rows that `query` selects. Its methods raise the same errors.
+            A reader for the rows matching `query`. Its methods raise the same errors.
 
         Raises:
             RecordingError: The file cannot be read.
-            PatternError: The regular expression of the query is invalid or too slow.
+            PatternError: The query's regular expression is invalid or too slow.
         """
         with closing(TimelineCache()) as once, (self.kept or once).use(self) as (reader, timeline):
             yield SourceReader(self, reader, timeline, query)
@@ -101,13 +101,13 @@ class EventSource:
 
 @dataclass(frozen=True)
 class SourceReader:
-    """Reads what a query selects from an open source. `EventSource.open` creates it.
+    """Reader for the rows and observations matching a query. Created by `EventSource.open`.
 
     Attributes:
         source: The source that was opened.
-        reader: The open file; None if the source has no file.
-        timeline: All rows of the source.
-        query: Selects what `rows` and `observations` yield.
+        reader: The open file, or None if the source has no file.
+        timeline: The source's unfiltered timeline.
+        query: Filter applied by `rows` and `observations`.
     """
 
     source: EventSource
@@ -116,23 +116,23 @@ class SourceReader:
     query: Query
 
     def count(self, query: Query) -> int:
-        """Return how many rows a query selects."""
+        """Count the rows matching a query."""
         return self.count_by_kind(query).total()
 
     def count_by_kind(self, query: Query) -> Counter[RowKind]:
-        """Return how many rows of each kind a query selects."""
+        """Count the rows matching a query, grouped by kind."""
         if query.keys is None:
             return self.timeline.counts(query.filter, query.listed_kinds)
         return Counter(row.kind for row in self.timeline.oldest(query, len(query.keys)))
 
     def rows(self) -> Iterator[tuple[Row, Event | None]]:
-        """Yield the rows, oldest first, each with its event if it has one."""
+        """Yield (row, event) pairs, oldest first. The event is None for rows without one."""
         return self.timeline.with_events(self.query)
 
     def observations(self) -> Iterator[Observation]:
-        """Yield the raw input behind the selected timeline rows: what the servers sent, and changes of connections.
+        """Yield the raw server messages and connection changes behind the selected rows.
 
-        Each observation comes once, and clock ticks are left out. If the query is only a time range and there is a
+        Duplicates and clock ticks are omitted. If the query is only a time range and there is a
         recording, all observations in that range are yielded, including those that led to no row.
         """
         event_filter = self.query.filter
@@ -151,9 +151,9 @@ class SourceReader:
 
 
 def source_of(cluster: ClusterSource) -> EventSource:
-    """Return the source for what a window shows: a whole recording, or a live cluster up to now.
+    """Create an export source for an entire recording, or for a live cluster up to the current time.
 
-    Call it in the event loop's thread.
+    Must be called on the event loop's thread.
     """
     config = cluster.config
     recording_path = cluster.recording_path
@@ -168,7 +168,7 @@ def source_of(cluster: ClusterSource) -> EventSource:
 
 
 def _observations_of(events: Iterable[Event]) -> Iterator[Observation]:
-    seen: set[int] = set()  # hashes, because the messages may not fit into memory
+    seen: set[int] = set()  # store hashes, since the messages may not fit in memory
     for event in events:
         if event.observation.kind is not Kind.TICK and (key := hash(event.observation)) not in seen:
             seen.add(key)

@@ -1,6 +1,6 @@
-"""Exports rows of the timeline, or the raw observations behind them, to a file.
+"""Export timeline rows or raw observations to a file.
 
-They are read and written one at a time, oldest first. The file is complete or not written at all.
+Records are streamed oldest first, and the file is written atomically.
 """
 
 import sqlite3
@@ -34,13 +34,13 @@ from helios_protocol.timestamps import EpochNs
 
 @dataclass(frozen=True)
 class ExportRequest:
-    """Options of an export.
+    """Export options.
 
     Attributes:
         format: The file format.
         exported_at_ns: The current time, for the metadata.
-        query: Selects the rows. The default leaves out periodic messages and minor events.
-        zone: The time zone for CSV, Markdown and log; None for local time.
+        query: Selects the rows. The default excludes periodic messages and minor events.
+        zone: The time zone for CSV, Markdown and log output, or None for local time.
         is_complete: False if the export ended before the requested time.
     """
 
@@ -57,7 +57,7 @@ class ExportResult:
 
     Attributes:
         count: The number of lines below the header: rows, groups of rows in Markdown, or observations.
-        warning: Sentences about what the file lacks, which the user must be shown; "" if it has no gaps.
+        warning: Missing-data warning that must be shown to the user, or "" if there are no gaps.
     """
 
     count: int
@@ -66,23 +66,23 @@ class ExportResult:
 
 @contextmanager
 def _open_source(source: EventSource, query: Query) -> Iterator[SourceReader]:
-    """Open a source. All its errors, also later ones, become `ExportError`."""
+    """Open a source, converting read errors within the block to `ExportError` or `ExportCancelled`."""
     try:
         with source.open(query) as reader:
             yield reader
     except (RecordingError, PatternError) as error:
         raise ExportError(str(error)) from None
-    except (CancelledError, sqlite3.OperationalError):  # a timeline without a file ends with the second
+    except (CancelledError, sqlite3.OperationalError):  # cancelling an in-memory timeline raises the latter
         raise ExportCancelled from None
 
 
 def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list[str]:
-    """Return a preview of an export, without its header. Call it in a thread.
+    """Return the first lines of an export as a preview, without the header. Call this in a worker thread.
 
     Args:
-        source: Where the rows come from.
+        source: The data to export.
         request: The format and the selection.
-        limit: The maximum number of lines. Each line has its line ending.
+        limit: The maximum number of lines. Line endings are included.
 
     Raises:
         ExportError: The source cannot be read, or the regular expression is invalid or too slow.
@@ -92,7 +92,7 @@ def first_lines(source: EventSource, request: ExportRequest, limit: int) -> list
 
 
 def read_header(source: EventSource, request: ExportRequest) -> str:
-    """Return the header of a CSV or Markdown export; "" for other formats. It blocks, so call it in a thread.
+    """Return the header of a CSV or Markdown export, or "" for other formats. Call this in a worker thread.
 
     Raises:
         ExportError: The source cannot be read, or a regular expression is invalid or too slow.
@@ -102,7 +102,7 @@ def read_header(source: EventSource, request: ExportRequest) -> str:
 
 
 def count_rows(source: EventSource, queries: Sequence[Query]) -> list[int]:
-    """Open the source and return each query's number of rows, in order. It blocks, so call it in a thread.
+    """Return the number of rows matching each query. Call this in a worker thread.
 
     Raises:
         ExportError: The source cannot be read, or a regular expression is invalid or too slow.
@@ -112,13 +112,13 @@ def count_rows(source: EventSource, queries: Sequence[Query]) -> list[int]:
 
 
 def write_export(path: Path, source: EventSource, request: ExportRequest, *, progress: Progress) -> ExportResult:
-    """Write the selected rows or observations to `path`. Call it in a thread.
+    """Write the selected rows or observations to `path`. Call this in a worker thread.
 
     Args:
-        path: The target. An existing file is replaced; after an error, nothing was written.
-        source: Where the rows come from.
+        path: Output file, which is replaced atomically and left untouched on error.
+        source: The data to export.
         request: The format and the selection.
-        progress: Called many times per second with the share that is done, from 0 to 1.
+        progress: Called many times per second with the completed fraction, from 0 to 1.
 
     Raises:
         ExportError: Reading, matching or writing failed, or `path` is the source.

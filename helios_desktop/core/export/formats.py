@@ -1,4 +1,4 @@
-"""The formats of an export, and how each writes a row. The dialog and the command offer those in `Format`."""
+"""Export formats and their line writers. The export dialog and the CLI offer every member of `Format`."""
 
 import re
 from collections.abc import Callable, Iterable, Iterator
@@ -23,7 +23,7 @@ from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.timestamps import NS, format_timestamp
 
 Writer = Callable[[SourceReader, tzinfo | None], Iterator[str]]
-"""Yields the lines of a file below its header. A zone of None is local time."""
+"""Function that yields an export's lines after the header. A zone of None means local time."""
 Header = Callable[[SourceReader, ExportMetadata, tzinfo | None], str]
 
 _GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
@@ -43,9 +43,9 @@ _decode_as_go: Final[Callable[[str], Any]] = msgspec.json.Decoder(float_hook=_pa
 
 
 def frame_line(observation: Observation) -> str:
-    """Return an observation as one line of JSON, with a newline.
+    """Format an observation as a newline-terminated JSON line.
 
-    The keys are `received_at` (RFC 3339), `reported_by`, `connection` (its number), `kind`, `text` (unchanged),
+    The keys are `received_at` (RFC 3339), `reported_by`, `connection` (the epoch), `kind`, `text` (unchanged),
     `source` (a REST request, or a log's `file:line`) and `status` (HTTP). The last two are null if they do not apply.
     """
     is_rest = observation.kind is Kind.REST
@@ -62,15 +62,15 @@ def frame_line(observation: Observation) -> str:
 
 
 def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
-    """Return the line that the documented Go client logs: the time in seconds, and the message with sorted keys.
+    """Format a row like the documented Go client's log: a whole-second timestamp, then JSON with sorted keys.
 
-    `summary`, `duration` and `end` are added, and `node`, because most messages do not name theirs. A row that is not
-    a received message has the same format, with `reported_by`, and with `derived` if inferred.
+    `summary`, `duration` and `end` are added, as is `node`, which most messages omit. Rows without a received message
+    use the same format, plus `reported_by` and, if inferred, `derived`.
 
     Args:
         row: The timeline row.
-        event: The row's event; None if it has none.
-        zone: The zone of the time at the start of the line; None for local time.
+        event: The row's event, or None if it has none.
+        zone: Time zone for the timestamp, or None for local time.
     """
     record = row_record(row, event)
     message = _received_message(event)
@@ -105,14 +105,14 @@ def _frame_lines(reader: SourceReader, _zone: tzinfo | None) -> Iterator[str]:
 
 
 class Format(StrEnum):
-    """The format of an exported file. Its value is its name on the command line.
+    """An export file format. The value is the name used on the command line.
 
     Attributes:
-        label: The name in the window.
-        suffix: The extension of the file name, with its dot.
-        description: A phrase for the user about what the file contains.
+        label: Display name in the GUI.
+        suffix: File extension, including the dot.
+        description: Short user-facing description.
         lines: Yields the lines below the header, given an open source and a time zone.
-        header: Returns the text above the rows, given the source, its metadata and a time zone; "" if not a table.
+        header: Returns the header ("" for non-tabular formats), given the source, its metadata and a time zone.
     """
 
     label: str
@@ -130,7 +130,7 @@ class Format(StrEnum):
         lines: Writer,
         header: Header = lambda *_inputs: "",
     ) -> Self:
-        """Declare a format."""
+        """Create an enum member from its definition tuple."""
         self = str.__new__(cls, name)
         self._value_ = name
         self.label = label
@@ -162,11 +162,11 @@ class Format(StrEnum):
 
     @property
     def is_json(self) -> bool:
-        """Whether the file has JSON objects. Its times are then always in UTC, and the first has the metadata."""
+        """Whether this is a JSON-based format. These always use UTC and start with a metadata object."""
         return self.suffix in (".json", ".jsonl")
 
     def document(self, header: str, lines: Iterable[str]) -> Iterator[str]:
-        """Yield the parts of the whole text, given the header, which can be "", and the result of `lines`."""
+        """Yield the complete document in chunks, given its header (possibly empty) and lines."""
         parts = filter(None, chain([header], lines))
         if self is not Format.JSON:
             yield from parts
@@ -186,11 +186,11 @@ FORMATS: Final = {file_format.value: file_format for file_format in Format}
 
 
 def format_of(name: str | PurePath, otherwise: Format) -> Format:
-    """Return the format that the suffix of a file name stands for.
+    """Infer the export format from a file name's extension.
 
     Args:
         name: The file name. Case does not matter.
-        otherwise: The result for an unknown suffix. It also wins among formats that share a suffix (`.jsonl`).
+        otherwise: Fallback for unknown extensions. Also preferred when formats share an extension (`.jsonl`).
     """
     suffix = PurePath(name).suffix.lower()
     return next((found for found in (otherwise, *Format) if found.suffix == suffix), otherwise)

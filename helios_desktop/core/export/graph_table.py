@@ -1,4 +1,4 @@
-"""The samples of a graph as text for a spreadsheet."""
+"""Export a graph's samples as CSV or tab-separated text."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -15,13 +15,15 @@ from helios_desktop.core.model.formatting import TimeStyle, moment, plain_number
 def graph_table(
     columns: Mapping[str, Samples], times: TimeStyle, separator: str, senders: Sequence[tuple[float, str]] = ()
 ) -> str:
-    """Return samples as a table with a heading and one line per time. A week takes seconds, so call it in a thread.
+    """Format samples as a table with a header and one row per timestamp.
+
+    A week of data takes seconds, so call this in a worker thread.
 
     Args:
-        columns: The samples by column heading. Of two samples at the same time, the higher one is written.
-        times: The time zone. The relative style gives local time.
+        columns: Samples by column heading. If two samples share a timestamp, the higher value is used.
+        times: The time zone. The relative style uses local time.
         separator: A comma or a tab.
-        senders: The result of `senders_of`, for a last column with the node that sent each row.
+        senders: The result of `senders_of`, used for a final "Sent by" column.
     """
     times_s = np.unique(np.concatenate([np.empty(0), *(samples.times_s for samples in columns.values())]))
     table = np.full((len(columns), len(times_s)), np.nan)
@@ -34,7 +36,8 @@ def graph_table(
     ]
     for at_s, row in zip(times_s.tolist(), table.T, strict=True):
         check_cancelled()
-        # The clocks can change within the range, but spreadsheets take a time with an offset for text.
+        # Write both forms: the UTC offset may change within the range, but spreadsheets treat times with an offset as
+        # text.
         at = moment(round(at_s * 1e6) * 1_000, times)
         values = ("" if math.isnan(value) else repr(value) for value in row.tolist())
         end = separator + table_line([sender_at(senders, at_s) or "unknown"], separator) if senders else "\r\n"

@@ -1,4 +1,4 @@
-"""The export for people: a summary, what it covers, and a table in which repeats are grouped as in the window."""
+"""Markdown export: a summary, the export's scope, and a timeline table with repeated rows grouped as in the GUI."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -29,15 +29,15 @@ _MAX_GAPS: Final = 20
 _MAX_CELL: Final = 1_000
 _MAX_PARAGRAPH: Final = 4_000
 _GROUPED_AT_ONCE: Final = 50_000
-"""A week with its periodic messages would not fit into memory."""
-_MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # within a word, _ is no markup
+"""Batch size for grouping rows. A week of periodic messages would not fit in memory."""
+_MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # _ is literal inside a word
 _WORD_OR_SIGN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
 _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
-"""Tickets and chats make a link of a URL, a mail address, a mention or a domain."""
+"""Pattern for text that issue trackers and chat apps autolink: URLs, email addresses, mentions and domains."""
 
 
 def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None) -> str:
-    """Return the summary, what the export covers, and the table's head. A `zone` of None is local time."""
+    """Format the summary, export scope and table header. A `zone` of None means local time."""
     since_ns, last_ns = meta.span_ns or (0, 0)
     until_ns = min(last_ns + 1, reader.query.filter.until_ns or LAST)
     opening = opening_of(reader.timeline, _end_states(reader, meta), (since_ns, until_ns), zone)
@@ -51,7 +51,7 @@ def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | N
 
 
 def _end_states(reader: SourceReader, meta: ExportMetadata) -> Sequence[ClusterState]:
-    """Return the last state of each session in the range. The present says nothing about a range that ended earlier."""
+    """Return each session's final state in the range, ignoring live health if the range ended earlier."""
     live = reader.source.live
     if meta.span_ns is None:
         return ()
@@ -80,7 +80,7 @@ def _scope_lines(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None
 
 
 def _omissions(reader: SourceReader) -> str:
-    """Return how many of the range's usual rows the table lacks, such as `outages (1) and faults (2)`; "" if none."""
+    """Describe the default rows excluded by the filter, such as `outages (1) and faults (2)`, or return ""."""
     query = reader.query
     within = EventFilter(since_ns=query.filter.since_ns, until_ns=query.filter.until_ns)
     counts = reader.timeline.counts(within, DEFAULT_KINDS)
@@ -100,7 +100,7 @@ def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
 
 
 def markdown_line(row: Row, zone: tzinfo | None) -> str:
-    """Return a row as a line of the Markdown table, with its markup escaped. A `zone` of None is local time."""
+    """Format a row as an escaped Markdown table line. A `zone` of None means local time."""
     text = f"Note: {row.text}" if row.note and row.note.text else row.text
     end = row.end_text(lambda end_ns: date_time_text(end_ns, zone))
     cells = date_time_text(row.at_ns, zone), row.severity.name.lower(), ", ".join(row.nodes), text, end, row.duration
@@ -126,5 +126,5 @@ def _escaped(text: str, limit: int = _MAX_CELL) -> str:
 
 
 def _inactive(word: re.Match[str]) -> str:
-    # Some renderers look for links after they have removed the backslashes, but none does so in code.
+    # Use a code span, since some renderers autolink even backslash-escaped text.
     return f"`{word[0]}`" if _LINK.search(word[0]) else _MARKUP.sub(r"\\\g<0>", word[0])

@@ -1,4 +1,4 @@
-"""What an exported file says about itself: its source, filter and time range, and how complete the data are."""
+"""Export metadata: source, filter, time range, gaps and data quality."""
 
 import dataclasses
 from collections import Counter
@@ -25,14 +25,14 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row
 from helios_protocol.timestamps import NS_PER_MS, EpochNs, format_timestamp, timestamp_or_none
 
 _NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
-"""These keys of a gateway's quality record are not added up."""
+"""Gateway quality keys that are not summed when merging sessions."""
 _DOWNTIME_CAUSES: Final = frozenset({"stopped", "frozen", "silent"})
 """Faults that explain a lost connection. A slow or partitioned node still produces events that an export can miss."""
 
 
 @dataclass(frozen=True)
 class RecordingCounts:
-    """How many rows or observations of each type are exported, and the times of the first and the last, if any."""
+    """Per-type counts of exported rows or observations, and their first and last timestamps, if any."""
 
     by_type: Mapping[str, int]
     first_ns: int | None
@@ -46,22 +46,22 @@ class RecordingCounts:
 
 @dataclass(frozen=True)
 class ExportMetadata:
-    """The metadata of an export, except for what is counted in its events. `read_meta` collects it.
+    """Export metadata collected by `read_meta`. Row counts are kept separately in `RecordingCounts`.
 
     Attributes:
-        cluster: The name of the cluster.
-        sources: The addresses of the gateways, without secrets.
-        exported_at_ns: The time of the export.
-        query: Which rows were selected; None for all.
-        gaps: The periods in which data from a gateway is missing.
+        cluster: Cluster name.
+        sources: Gateway addresses, without secrets.
+        exported_at_ns: Export time.
+        query: Row selection, or None for all rows.
+        gaps: Periods in which data from a gateway is missing.
         downtime_gaps: Gaps that the timeline already reports as node downtime.
-        unrecorded: The periods in which nothing, or not everything, was recorded.
-        notes: The notes.
+        unrecorded: Periods that were not recorded, or only partially.
+        notes: User notes in the range.
         quality: The result of `merged_quality`, counted from the start of each run in the range.
-        dropped_events: The number of older events that are no longer kept.
+        dropped_events: Number of older events that are no longer retained.
         is_complete: False if the export ended before the requested time.
-        span_ns: Start and end of the recorded part of the selected range; None if nothing of it was recorded.
-        states: The last state of each session in the range, oldest first. That of a live cluster is the present one.
+        span_ns: Recorded part of the selected range, or None if none of it was recorded.
+        states: Each session's final state in the range, oldest first. A live session contributes its current state.
     """
 
     cluster: str
@@ -80,10 +80,10 @@ class ExportMetadata:
 
 
 def read_meta(opened: SourceReader, *, exported_at_ns: EpochNs, is_complete: bool = True) -> ExportMetadata:
-    """Collect the metadata of an export. Call it in a thread, because it processes part of the recording.
+    """Collect an export's metadata. This replays part of the recording, so call it in a worker thread.
 
     Args:
-        opened: The source. Gaps and notes outside the time range of its query are left out.
+        opened: The source. Gaps and notes outside its query's time range are omitted.
         exported_at_ns: The current time.
         is_complete: False if the export ended before the requested time.
 
@@ -147,12 +147,12 @@ def _span_ns(opened: SourceReader) -> RangeNs | None:
 
 
 def states_of(reader: JournalReader, event_filter: EventFilter, *, without_last: bool = False) -> list[ClusterState]:
-    """Return the last state of each session in the selected time range, without gaps from before the recording.
+    """Return each session's final state in the selected range, excluding gaps that predate the recording.
 
     Args:
         reader: The journal or recording.
         event_filter: Only its time range is used.
-        without_last: Leave out the file's last session, if it is still running. Computing a state can take seconds.
+        without_last: Skip the file's last session. Use this for a live session, since replaying can take seconds.
 
     Raises:
         sqlite3.Error: The file cannot be read.
@@ -205,7 +205,7 @@ def meta_record(
 
     Args:
         meta: The result of `read_meta`.
-        counted: The counts and the time range of what is exported.
+        counted: Counts and time range of the exported records.
         file_format: A `Format` value such as "events" or "frames", which is written under the key `format`.
         has_events: False if observations were counted instead of events.
     """
@@ -246,7 +246,7 @@ def missing_periods(meta: ExportMetadata) -> list[tuple[EpochNs, str]]:
 
 
 def gap_warning(meta: ExportMetadata, zone: Zone) -> str:
-    """Return sentences about the data that an export lacks, with the time and reason of the first gap; "" if none."""
+    """Return a missing-data warning with the time and cause of the first gap, or "" if nothing is missing."""
     sentences = []
     if gaps := missing_periods(meta):
         since_ns, reason = gaps[0]
@@ -262,7 +262,7 @@ def gap_warning(meta: ExportMetadata, zone: Zone) -> str:
 
 
 def _filter_record(query: Query) -> dict[str, object]:
-    """Return the filter as a JSON object. Null means that the filter has no such condition."""
+    """Convert the query's filter to a JSON object, with null for unset conditions."""
     event_filter = query.filter
     severities = None
     if event_filter.severities is not None:
@@ -289,9 +289,9 @@ def _filter_record(query: Query) -> dict[str, object]:
 
 
 def span_record(span: MissingSpan) -> dict[str, object]:
-    """Return a period that was not recorded as a JSON object.
+    """Convert an unrecorded period to a JSON object.
 
-    The keys are `since` and `until` (RFC 3339 in UTC), `reason` (`MissingSpan.reason`, not the text for users) and
+    The keys are `since` and `until` (RFC 3339 in UTC), `reason` (`MissingSpan.reason`, not the display text) and
     `lost` (the minimum number of missing observations; 0 if unknown).
     """
     return {
@@ -348,14 +348,14 @@ def _count_gaps(observer: ObserverState, state: ClusterState) -> int:
 
 
 def merged_quality(states: Sequence[ClusterState]) -> dict[str, Any]:
-    """Return the message counts of several sessions as a JSON object.
+    """Merge the data quality statistics of several sessions into a JSON object.
 
     Args:
         states: The last state of each session, oldest first.
 
     Returns:
-        The totals `malformed`, `lost` and `lost_estimated`, and under `gateways` the figures by gateway name. Counts
-        are added up; of other values, the last known one is used. None means unknown.
+        The totals `malformed`, `lost` and `lost_estimated`, plus per-gateway statistics under `gateways`. Counts are
+        summed, and other fields keep their last known value. None means unknown.
     """
     gateways: dict[str, Mapping[str, Any]] = {}
     for state in states:
@@ -388,12 +388,12 @@ def _add_counts(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str
 
 
 def _estimates_losses(observer: ObserverState) -> bool:
-    """Return whether missing statuses are counted: the server streams them at a fixed rate, without numbers."""
+    """Return whether losses are estimated, as for servers that send periodic statuses without sequence numbers."""
     return observer.capabilities.has_topics and not observer.capabilities.pushes_changes
 
 
 def quality_lines(state: ClusterState) -> list[str]:
-    """Return one line per gateway that sent anything: what was received, lost and inferred."""
+    """Summarize received, lost and inferred messages, with one line per gateway that sent data."""
     return [
         _quality_line(observer, state)
         for observer in state.observers.values()

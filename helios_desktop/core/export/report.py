@@ -1,4 +1,4 @@
-"""Writes the incident report of a recording: one HTML file without scripts or other files, for screen and paper."""
+"""Generate a recording's incident report as a self-contained, printable HTML file without scripts."""
 
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -53,17 +53,17 @@ from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 
 MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
-"""This many characters of a raw message are shown."""
+"""Maximum number of characters shown per raw message."""
 MAX_LINES: Final = 100
 MAX_DESCRIPTIONS: Final = 5
-"""The most important incidents are described in full."""
+"""Maximum number of incidents described in full, chosen by importance."""
 MAX_ROWS: Final = 100
 _NAME_LENGTH: Final = 18
-"""This many characters of a name fit beside a lane or a line."""
+"""Maximum name length that fits beside a lane or graph line."""
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _MAX_GROUPED: Final = 10_000
-"""More rows of one kind would take too long to read, and are only counted."""
+"""Maximum number of rows per kind to load. Above this, loading is too slow and the rows are only counted."""
 _PARTS_PER_WRITE: Final = 100
 _SIGNS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
@@ -72,11 +72,11 @@ _SIGNS: Final = {
     "back": "M8 4A4 4 0 1 1 7.9 4Z",
     "leader": "M8 1L10.1 5.7L15 6.2L11.3 9.6L12.4 14.6L8 12L3.6 14.6L4.7 9.6L1 6.2L5.9 5.7Z",
 }
-"""These are the SVG paths of the signs in *What happened*."""
+"""SVG paths for the symbols in the *What happened* section."""
 
 
 class Table(NamedTuple):
-    """A table of texts. The first cell of a row is its header; `more` is the number of rows left out."""
+    """A report table. Each row's first cell is its header, and `more` is the number of omitted rows."""
 
     head: Sequence[str]
     rows: Sequence[Sequence[str]]
@@ -96,22 +96,22 @@ def write_report(
     progress: Progress,
     about: tuple[str, int] | None = None,
 ) -> None:
-    """Write the HTML report of a recording. Call it in a thread.
+    """Write a recording's HTML report. Call this in a worker thread.
 
     Args:
-        path: The target. An existing file is replaced; after an error, nothing was written.
+        path: Output file, which is replaced atomically and left untouched on error.
         source: The journal or recording.
-        event_filter: Its time range is that of the report. The rest selects the events that are listed with evidence.
-        zone: The time zone; None for local time.
-        progress: Called with the share that is done, from 0 to 1.
-        about: The `Incident.key` of the one incident to describe, while the others are only listed. With None, the most
+        event_filter: Sets the report's time range. Its other conditions select the events listed with evidence.
+        zone: The time zone, or None for local time.
+        progress: Called with the completed fraction, from 0 to 1.
+        about: The `Incident.key` of a single incident to describe; the others are only listed. By default, the most
             important incidents are described.
 
     Raises:
         ExportError: `path` cannot be written, or is the source.
         ExportCancelled: The report was cancelled.
         RecordingError: `source` cannot be read.
-        PatternError: The regular expression of the filter is invalid or too slow.
+        PatternError: The filter's regular expression is invalid or too slow.
     """
     check_not_source(path, source)
     job = Job(progress)
@@ -221,7 +221,10 @@ def _incidents_to_describe(summary: RangeSummary, about: tuple[str, int] | None)
 
 
 def _end_state(incident: ReportedIncident) -> ClusterState:
-    """Return the last state of its session. What was open at the end of an earlier session was no longer watched."""
+    """Return the final state of the incident's session, clearing open incidents unless this one is ongoing.
+
+    Incidents left open by an earlier session were no longer being monitored.
+    """
     return incident.session.end if incident.row.is_open else replace(incident.session.end, open_incidents=())
 
 
@@ -232,7 +235,7 @@ def _overlap(wanted: RangeNs, span: RangeNs) -> RangeNs:
 
 
 def _read_rows(timeline: Timeline, event_filter: EventFilter, job: Job) -> tuple[list[tuple[Row, Event | None]], str]:
-    """Return the first selected rows with their events, and sentences about how many there are."""
+    """Return up to `MAX_EVENTS` matching rows with their events, and a note giving the total."""
     kinds = Query(filter=event_filter).listed_kinds
     counts = timeline.counts(event_filter, kinds)
     note = f"{count_text(counts.total(), 'event')}."
@@ -256,7 +259,7 @@ def _is_about_elections(incident: Incident) -> bool:
 
 
 def _relevance_test(incidents: Sequence[Incident], gaps: Sequence[RangeNs]) -> Callable[[Row], bool]:
-    """Return the test of whether a row can help to explain the incidents or gaps. Others are only in the appendix."""
+    """Return a predicate for rows relevant to the incidents or gaps. Other rows appear only in the appendix."""
     is_about_elections = any(map(_is_about_elections, incidents))
     is_about_snapshots = any(
         fault.cause == snapshot_stall.RULE.name for incident in incidents for fault in incident.faults
@@ -279,7 +282,7 @@ def _relevance_test(incidents: Sequence[Incident], gaps: Sequence[RangeNs]) -> C
 def _story(
     timeline: Timeline, within: EventFilter, clock: TimeFormatter, is_relevant: Callable[[Row], bool]
 ) -> tuple[list[Row], int]:
-    """Return the timeline's grouped rows for *What happened*, oldest first, and how many are left out."""
+    """Return the grouped rows for the *What happened* section, oldest first, and the number omitted."""
     counts = timeline.counts(within, DEFAULT_KINDS)
     floods = {kind for kind in counts.keys() - {RowKind.OUTAGES, RowKind.FAULTS} if counts[kind] > _MAX_GROUPED}
     queries = (Query(frozenset({kind}), within, is_bundled=True) for kind in counts.keys() - floods)
@@ -309,7 +312,7 @@ def _sign(row: Row) -> str:
 
 
 def _with_quotes(event: Event) -> Event:
-    """Return the event with each of its messages once in `evidence`, and no other text."""
+    """Return a copy of the event with its raw messages deduplicated, truncated and stored only in `evidence`."""
     quotes = dict.fromkeys(map(_shortened, event.evidence or (event.observation,)))
     return replace(
         event, observation=replace(event.observation, text=""), evidence=tuple(quotes), is_pushed=not event.is_derived
@@ -317,7 +320,7 @@ def _with_quotes(event: Event) -> Event:
 
 
 def _shortened(observation: Observation) -> Observation:
-    """Return the observation with at most `MAX_RAW_LENGTH` characters of what the server said."""
+    """Truncate the observation's text to `MAX_RAW_LENGTH`, noting how much was omitted."""
     excess = len(observation.text) - MAX_RAW_LENGTH
     more = f"… {count_text(excess)} more characters are in the recording." if excess > 0 else ""
     return replace(observation, text=observation.text[:MAX_RAW_LENGTH] + more)
@@ -335,7 +338,7 @@ class _GapRow(NamedTuple):
 
 
 def _gap_table(summary: RangeSummary, clock: TimeFormatter) -> Table:
-    """Return what was not recorded, and what each gateway did not report."""
+    """Build the table of unrecorded periods and per-gateway data gaps."""
     gaps = [
         _GapRow(gap.since_ns, gap.until_ns, "everything", gap.reason_text, gap.lost or None) for gap in summary.missing
     ]
@@ -391,13 +394,13 @@ def _origin_text(source: Path, manifest: Manifest, clock: TimeFormatter) -> str:
 
 
 def visible(text: object) -> object:
-    """Return text with its control and invalid characters written as JSON escapes; other values unchanged."""
+    """Replace control and invalid characters in a string with JSON escapes. Return other values unchanged."""
     # The result of a template macro is markup, a subclass of `str`, and must not change.
     return escaped_controls(text) if type(text) is str else text
 
 
 def render(context: Mapping[str, object], clock: TimeFormatter) -> Iterator[str]:
-    """Yield the HTML in parts. All text is escaped, and invisible characters are written out.
+    """Render the report as HTML chunks, escaping all text and invisible characters.
 
     Args:
         context: The variables of `TEMPLATE` by name. A missing variable is an error.

@@ -1,7 +1,7 @@
-"""The charts of a report: leader lanes, graphs and numbered marks on one time axis.
+"""Chart layout for the HTML report: role lanes, graphs and shaded periods on a shared time axis.
 
-Horizontal positions are percentages of the time range, so that a chart fits any width while its text keeps its
-size. The memory that it uses does not grow with the length of the recording.
+Horizontal positions are percentages of the time range, so charts scale to any width without scaling their text. Memory
+use is independent of the recording's length.
 """
 
 import math
@@ -37,39 +37,36 @@ COLUMNS: Final = 600
 MAX_LANES: Final = 20
 GRAPH_WIDTH: Final = 1_000
 GRAPH_HEIGHT: Final = 100
-"""These are the units of a path, which is stretched to the width and height of its graph."""
+"""Size of the SVG path coordinate system, which is stretched to fill the graph."""
 MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
-"""No line connects samples that are further apart, also if their series has no break there."""
+"""Maximum time between connected samples. Longer intervals break the line even if the series has no break."""
 _NAME_GAP: Final = 16
 _MAX_SENDERS: Final = 100
-"""With more changes of the sender, their colours cannot be told apart."""
+"""Maximum number of sender changes to colour individually. Beyond this, the colours are indistinguishable."""
 _MAX_LINES: Final = 9
 _BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
 _MAX_TICKS: Final = 8
 _MIN_WIDTH: Final = 0.15
-"""A shorter bar gets this width in percent."""
+"""Minimum bar width, in percent."""
 _LETTER_WIDTH: Final = 0.9
-"""A letter of a bar is about this wide, in percent. In a narrower page, the style sheet hides what does not fit."""
+"""Approximate character width in bar labels, in percent. On narrower pages, the style sheet hides the overflow."""
 
 
 def percent(at_ns: EpochNs, span: RangeNs) -> float:
-    """Return the position of `at_ns` in `span` (start, end), limited to 0 to 100."""
+    """Return the position of `at_ns` within `span` as a percentage, clamped to [0, 100]."""
     return min(100.0, max(0.0, (at_ns - span[0]) / (span[1] - span[0]) * 100))
 
 
 class AxisLabel(NamedTuple):
-    """A label of the time axis, at `x` percent of the width."""
+    """A time axis label, positioned at `x` percent of the width."""
 
     x: float
     text: str
 
 
 def axis_ticks(span: RangeNs, clock: TimeFormatter) -> list[AxisLabel]:
-    """Return the labels of the time axis, at round times of the report's zone.
-
-    `span` is the start and the end of the axis. `clock` supplies the zone.
-    """
+    """Return time axis labels for `span`, placed at round times in the time zone of `clock`."""
     since_s = span[0] / NS
     until_s = span[1] / NS
     labels = time_ticks(since_s, until_s, max(1, (until_s - since_s) / _MAX_TICKS), clock.zone)
@@ -82,7 +79,7 @@ def axis_ticks(span: RangeNs, clock: TimeFormatter) -> list[AxisLabel]:
 
 @dataclass(slots=True)
 class Bar:
-    """A part of a lane, or a shade of the graphs.
+    """A lane segment, or a shaded period behind the graphs.
 
     Attributes:
         kind: A `PartKind`, "tint", "stop" or "hatch".
@@ -110,7 +107,7 @@ def _periods(summary: RangeSummary) -> Iterator[GraphPeriod]:
 
 
 def _lane(parts: Iterable[LaneSegment], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
-    """Return the bars of a lane. Of those of one kind that begin in the same place, only the last is kept."""
+    """Convert lane segments to bars, keeping only the last bar of each kind at any one position."""
     places = {(part.kind, percent(part.since_ns, span) // _MIN_WIDTH): part for part in parts}
     return [_bar(part, span, clock) for part in places.values()]
 
@@ -122,7 +119,7 @@ def _bar(part: LaneSegment, span: RangeNs, clock: TimeFormatter) -> Bar:
     text = next((label for label in part.labels if (len(label) + 1) * _LETTER_WIDTH <= width), "")
 
     title = f"{part.text}, {clock.time(since_ns)} to {clock.time(until_ns)}"
-    if part.rows:  # a fault has one duration, that of its row
+    if part.rows:  # use the timeline row's duration, so that the two agree
         title += "".join(f"\n{row.text} {row.duration}".rstrip() for row in part.rows[:_MAX_LINES])
     else:
         title += f", {duration_text(until_ns - since_ns)}"
@@ -140,14 +137,14 @@ def _place(since_ns: int, until_ns: int, span: RangeNs) -> tuple[float, float]:
 
 
 class Curve:
-    """A line with its minimum and maximum per column, so that it shows every peak.
+    """A series downsampled to a minimum and maximum per column, which preserves peaks.
 
     Args:
         span: Start and end of the time range. It is divided into `COLUMNS` columns.
 
     Attributes:
-        samples: How many samples within the range were added.
-        first: The first sample of each column. Unlike the extremes, these show what is usual.
+        samples: Number of samples added within the range.
+        first: The first sample of each column. Unlike the extremes, these represent typical values.
     """
 
     def __init__(self, span: RangeNs) -> None:
@@ -162,27 +159,27 @@ class Curve:
 
     @property
     def low(self) -> Array:
-        """The minimum of each column; infinity for an empty column."""
+        """Minimum per column, or infinity for empty columns."""
         return np.asarray(np.fmin(self._low, self._held))
 
     @property
     def high(self) -> Array:
-        """The maximum of each column; minus infinity for an empty column."""
+        """Maximum per column, or negative infinity for empty columns."""
         return np.asarray(np.fmax(self._high, self._held))
 
     @property
     def columns(self) -> list[int]:
-        """The indices of the columns (equal slices of the time range) that have at least one sample, ascending."""
+        """Sorted indices of the non-empty columns (equal slices of the time range)."""
         return list(map(int, np.flatnonzero(np.isfinite(self.low))))
 
     def add(self, times_s: Array, values: Array, breaks_s: Array, max_gap_s: float = _MAX_GAP_S) -> None:
-        """Add samples that follow those added before. Samples outside of the time range are ignored.
+        """Append samples in chronological order, ignoring any outside the time range.
 
         Args:
             times_s: The times in seconds since the epoch, ascending.
             values: One value per time.
-            breaks_s: The times of the samples that begin a new line.
-            max_gap_s: A longer time between two samples also begins a new line.
+            breaks_s: The times of the samples that start a new line segment.
+            max_gap_s: Maximum interval between connected samples.
         """
         since_s = self._span[0] / NS
         until_s = self._span[1] / NS
@@ -205,7 +202,7 @@ class Curve:
         np.maximum.at(self._high, columns, values)
 
     def hold(self, state: Sampled, until_s: float) -> None:
-        """Fill the columns in which a gauge or a total holds, up to `until_s`. A later call corrects them."""
+        """Forward-fill columns with a gauge's or total's value up to `until_s`. Later calls may overwrite them."""
         starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
         is_covered = (starts_s >= state.times_s[0]) & (starts_s < until_s)
         self._held[is_covered] = values_at(state, starts_s[is_covered])
@@ -217,14 +214,14 @@ class Curve:
     def extremes(self) -> Samples:
         """Return two samples for each time slice in `columns`: its minimum, then its maximum.
 
-        Both samples have the time of the middle of the slice, in seconds since the epoch.
+        Both samples are timestamped at the slice's midpoint, in seconds since the epoch.
         """
         columns = np.array(self.columns)
         times_s = self._span[0] / NS + (columns + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
         return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[columns].ravel(), np.empty(0))
 
     def usual(self, unusual: Sequence[RangeS]) -> float | None:
-        """Return the `usual_value` outside of these times."""
+        """Return the curve's baseline (see `usual_value`), excluding the `unusual` periods."""
         columns = self.columns
         times_s = self.extremes().times_s[::2]
         is_held = np.isfinite(self._held)
@@ -233,12 +230,12 @@ class Curve:
         return usual_value(Samples(times_s, values, times_s[~is_connected]), unusual)
 
     def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: RangeS = (0, math.inf)) -> str:
-        """Return the `d` attribute of an SVG path, with x from 0 to `GRAPH_WIDTH`; "" without samples.
+        """Return SVG path data with x from 0 to `GRAPH_WIDTH`, or "" if there are no samples.
 
         Args:
             y_of: Returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`.
             is_stepped: Connect the columns with steps instead of slopes.
-            within: Only this time is drawn, in epoch seconds.
+            within: Time range to draw, in epoch seconds.
         """
         lows = self.low
         highs = self.high
@@ -267,7 +264,7 @@ Lines = list[tuple[GraphLine, Curve]]
 
 
 class Curves:
-    """Collects the lines of some graphs within a time range.
+    """Collector that accumulates downsampled curves for selected graphs over a time range.
 
     Args:
         span: Start and end of the range.
@@ -282,12 +279,12 @@ class Curves:
         self.senders = set(senders_of(()))
 
     def add(self, store: SeriesSource, until_ns: EpochNs, *, is_new_run: bool = False) -> None:
-        """Add the samples that the chosen graphs need. Call it once per block of samples, oldest first.
+        """Add a block of samples to the selected graphs. Blocks must be added oldest first.
 
         Args:
             store: The samples of the block.
-            until_ns: The end of its run, beyond which no value holds.
-            is_new_run: The monitor was started again before this block, so no line leads to it.
+            until_ns: End of the block's run, which limits forward-filling.
+            is_new_run: Whether the monitor restarted before this block, which breaks all lines.
         """
         if is_new_run:
             for curve in self._curves.values():
@@ -304,16 +301,16 @@ class Curves:
             if key in needed_keys and key not in self._curves and len(self._curves) < MAX_CURVES:
                 self._curves[key] = Curve(self.span)
             if key in self._curves and (series := store.get(key)) is not None:
-                max_gap_s = math.inf if series.ends_s else _MAX_GAP_S  # its samples say how long they hold
+                max_gap_s = math.inf if series.ends_s else _MAX_GAP_S  # the series has explicit end times
                 self._curves[key].add(series.times_s, series.values, series.breaks_s, max_gap_s)
                 if key.is_state:
                     self._curves[key].hold(series, until_ns / NS)
         self.senders.update(senders_of([store]))
 
     def graphs(self, state: ClusterState) -> Iterator[tuple[GraphDefinition, Lines]]:
-        """Yield (definition, its (line, curve) pairs) for each graph that has data. `state` supplies the lines' names.
+        """Yield the definition and (line, curve) pairs of each graph with data. `state` supplies the line names.
 
-        Latency without percentiles has a graph per kind of RPC.
+        Latency without percentiles gets one graph per RPC type.
         """
         curves = {key: curve for key, curve in self._curves.items() if curve.columns}
         for definition in self._definitions(curves):
@@ -327,16 +324,16 @@ class Curves:
 
 
 def y_on(axis: AxisRange, value: float) -> float:
-    """Return the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
+    """Convert a value to a y coordinate, from 0 at the top to `GRAPH_HEIGHT`."""
     return round(GRAPH_HEIGHT * (1 - axis.share(value)), 2)
 
 
 @dataclass(slots=True)
 class DrawnLine:
-    """A line of a graph in the report.
+    """A rendered graph line and its label.
 
     Attributes:
-        name: The label; "" if an earlier line has the same name.
+        name: The label, or "" if an earlier line has the same name.
         path: The SVG path.
         y: The position of the label, from 0 at the top to `GRAPH_HEIGHT`.
         colour: The member's colour, or grey for a minimum or maximum; None for other lines.
@@ -355,10 +352,10 @@ class ReportGraph(NamedTuple):
         title: The name of the graph.
         extreme: The value beside the graph, such as `1.8 s`.
         word: "peak", "lowest" or "".
-        usual: The detail of that value, such as `usually 4.6 ms`.
+        usual: Baseline shown with that value, such as `usually 4.6 ms`.
         lines: The lines with their labels.
         ticks: Position and label of each tick of the value axis.
-        threshold: Position and label of the warning threshold; None unless a line exceeds it.
+        threshold: Position and label of the warning threshold, or None if no line exceeds it.
         is_log: Whether the scale is logarithmic.
     """
 
@@ -386,13 +383,13 @@ def graph(
     """Lay out one graph of the report.
 
     Args:
-        definition: What the graph shows.
+        definition: The graph definition.
         lines: Its lines, as `Curves.graphs` yields them.
         span: Start and end of the time axis.
         colours: The colours by member name.
-        during: Start and end of the incident whose extreme is shown; None for the peak of the whole range.
-        affected: The members of that incident, whose lines are preferred for the extreme.
-        unusual: The times that *usually* leaves out.
+        during: Start and end of the incident whose extreme is shown, or None for the peak of the whole range.
+        affected: Members affected by that incident, whose lines are preferred for the extreme.
+        unusual: Periods to exclude from the baseline.
         senders: The result of `senders_of`.
     """
     names = list(dict.fromkeys(line.name for line, _ in lines))[:_MAX_LINES]  # a member can have several series
@@ -430,7 +427,7 @@ def graph(
 def _graph_row(
     definition: GraphDefinition, lines: Lines, span: RangeNs, during: RangeNs | None, affected: tuple[str, ...]
 ) -> GraphRow:
-    """Load the extremes of the curves into the window's model of a graph, which computes the axis and the reading."""
+    """Load the curves' extremes into a `GraphRow`, to reuse the GUI's axis and headline value calculations."""
     focus_s = None
     if during is not None:
         half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2  # the extremes are in the middle of their columns
@@ -451,7 +448,7 @@ def _drawn_lines(
     *,
     is_stepped: bool,
 ) -> list[DrawnLine]:
-    """Return the paths with their labels. A line with a sender is drawn in pieces, each in its sender's colour."""
+    """Build the labelled SVG paths. Lines with a sender are split into segments coloured by sender."""
     y_of = partial(y_on, axis)
     pieces: list[DrawnLine] = []
     for line, curve in lines:
@@ -473,7 +470,7 @@ def _drawn_lines(
 
 
 def spread(positions: Sequence[float], gap: float) -> list[float]:
-    """Return new positions for labels, in the same order, so that the labels do not overlap.
+    """Spread label positions apart so that they do not overlap, preserving their order.
 
     Args:
         positions: The preferred positions in ascending order, in percent. No result exceeds 100.
@@ -490,10 +487,10 @@ class Chart(NamedTuple):
     """The data for a chart in the HTML report: lanes and graphs on one time axis.
 
     Attributes:
-        lanes: (name, bars) rows that show states over time: one per member, and possibly "No writes".
-        more_lanes: The number of members left out beyond `MAX_LANES`.
+        lanes: One (name, bars) pair per member, showing its state over time.
+        more_lanes: The number of members omitted beyond `MAX_LANES`.
         graphs: The graphs that have data.
-        shades: The lesser faults, the outages and the times without data.
+        shades: Shading for non-critical faults, outages and data gaps.
         ticks: The labels of the time axis.
     """
 
@@ -517,7 +514,7 @@ def chart(
         summary: Supplies the roles, outages and gaps.
         curves: The filled curves, whose `span` is the range of the chart.
         clock: Formats the times.
-        description: The incident whose moments and faults are marked; None for an overview.
+        description: The incident whose extreme values are shown, or None for an overview.
         rows: The result of `Timeline.periods`.
     """
     span = curves.span
@@ -549,13 +546,13 @@ def chart(
 
 
 def _tints(faults: Iterable[FaultBar], span: RangeNs) -> list[Bar]:
-    """Return the amber bands of the lesser faults, one per place."""
+    """Return amber bands for non-critical faults, deduplicated by position."""
     places = {_place(bar.since_ns, bar.until_ns or span[1], span): bar for bar in faults if not bar.is_critical}
     return [Bar("tint", x=x, width=width, text="", title=bar.row.text) for (x, width), bar in places.items()]
 
 
 def _shades(all_bands: Sequence[Band], span: RangeNs, clock: TimeFormatter) -> list[Bar]:
-    """Return the times without data or without writes. Of those in the same place, only the longest is kept."""
+    """Return shaded bars for data gaps and write outages, keeping only the longest at each position."""
     bars: dict[tuple[str, int, int], Bar] = {}
     for band in sorted(all_bands, key=lambda band: band.until_ns - band.since_ns):
         if band.outage is None:

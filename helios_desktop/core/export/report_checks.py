@@ -1,6 +1,6 @@
-"""What was checked in a time range without incidents, and what could not be. Good news needs evidence too.
+"""Report section that lists what was and was not checked, as evidence for a "no incidents" result.
 
-The checks follow from the declarations of the rules: their graphs, the limits of these, and `Rule.can_see`.
+The checks are derived from the rule definitions: their graphs, graph thresholds and `Rule.can_see`.
 """
 
 import math
@@ -28,9 +28,9 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _DESCRIBED: Final = ("term", "commit_rate")
-"""These graphs have no worst value. The sentences about the leader and the writes cover them."""
+"""Graphs without a meaningful worst value. The "Leader" and "Writes" findings cover them instead."""
 _MAX_WAIT_NS: Final = 7 * NS
-"""The wait for the first reports is limited, because a line of a log stays valid for much longer than they take."""
+"""Cap on the startup allowance for first reports, since a log line's validity period would be far too long."""
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
 
@@ -43,11 +43,11 @@ class Measured(NamedTuple):
         worst: The worst value, with its unit.
         word: "peak" or "lowest".
         usual: The median of the member with the worst value, with its unit.
-        limit: The warning threshold; "" if there is no fixed threshold.
+        limit: The warning threshold, or "" if there is no fixed threshold.
         member: The members that had the worst value, or "all".
         samples: The number of samples in all lines.
         is_high: Whether the worst value is above the threshold.
-        explanation: What the graph measures.
+        explanation: Description of the metric.
     """
 
     title: str
@@ -63,13 +63,13 @@ class Measured(NamedTuple):
 
 @dataclass(frozen=True)
 class RangeChecks:
-    """The evidence that a time range had no incident.
+    """Evidence that a time range had no incidents.
 
     Attributes:
-        findings: (topic, sentences) pairs, with topics such as "Leader" and "Writes".
-        measured: The worst value of each graph, first the graphs that have a limit.
-        unchecked: Sentences about what could not be checked.
-        lines: The same in short, for a terminal. The first line continues the words “no incidents”.
+        findings: (topic, text) pairs, with topics such as "Leader" and "Writes".
+        measured: The worst value of each graph, starting with graphs that have a threshold.
+        unchecked: Messages describing what could not be checked.
+        lines: Condensed version for the terminal. The first line is appended to "no incidents".
     """
 
     findings: Sequence[tuple[str, str]]
@@ -79,7 +79,7 @@ class RangeChecks:
 
 
 def checked_curves(span: RangeNs, source: str) -> list[Curves]:
-    """Return one empty `Curves` per graph that the rules of a source check, for `RecordedRange.fill`.
+    """Create an empty `Curves` for each graph checked by a source's rules, to pass to `RecordedRange.fill`.
 
     Args:
         span: Start and end of the time range.
@@ -97,7 +97,7 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> RangeCh
         curves: The result of `checked_curves`, after `RecordedRange.fill`.
 
     Returns:
-        None if there was an incident, or no member is known.
+        The section, or None if there was an incident or no members are known.
     """
     if summary.incidents or not any(session.end.members for session in summary.sessions):
         return None
@@ -174,7 +174,7 @@ def _observed_ns(summary: RangeSummary) -> int:
 
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
-    """Return the rest of the observed time; 0 if the wait for the first reports explains it."""
+    """Return the observed time not covered by `known_ns`, or 0 if it is within the startup allowance."""
     valid_ns = max((observer.valid_ns for observer in summary.end.observers.values()), default=0)
     wait_ns = min(_MAX_WAIT_NS, valid_ns) * len(summary.sessions)
     unknown_ns = _observed_ns(summary) - known_ns
@@ -189,7 +189,7 @@ def _period_text(summary: RangeSummary, length: str) -> str:
 
 
 def _reachable_ns(summary: RangeSummary, nodes: Sequence[str]) -> Counter[str]:
-    """Return for how long each node is known to have taken part."""
+    """Return the total time for which each node was known to be reachable."""
     known_ns = Counter[str]()
     for session in summary.sessions:
         for node in nodes:
@@ -240,7 +240,7 @@ def _leader_text(summary: RangeSummary) -> str:
     elif (spans[0].elected_ns or 0) >= summary.sessions[0].since_ns:
         text = f"The leader was {leaders[0]}, elected during this period."
     else:
-        # Only the term proves that there was no election between two reports.
+        # Only an unchanged term rules out an election between two reports.
         ends_blind = any(span.until_ns is None for span in summary.end.blind_spans)
         is_proved = not (unknown_ns or ends_blind) and spans[0].term is not None
         text = f"The leader was {leaders[0]}{', and there was no election' if is_proved else ''}."
@@ -253,7 +253,7 @@ def _writes_text(summary: RangeSummary) -> str:
     if last_ns is None:
         return "No write was seen, so it is unknown whether writes worked."
 
-    # Writes can also have turned up after a gap, and nothing is known after the last status.
+    # Writes may also have been detected after a gap, and nothing is known after the last status.
     end = summary.end
     seen_ns = max((observer.freshness.last_status_ns or 0 for observer in end.observers.values()), default=0)
     idle_ns = max(0, seen_ns - max(last_ns, end.writes.since_ns))
@@ -324,7 +324,7 @@ def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: S
 
 
 def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
-    """Return the labels of the rules that need special data and have no graph: those that had it, and the others."""
+    """Return the (checked, unchecked) labels of rules that have no graph and require special data."""
     all_rules = rules_for(sessions[-1].end.source)
     rules = [rule for rule in all_rules if rule.can_see is not takes_part and not rule.graphs]
     checked_labels: set[str] = set()
@@ -333,7 +333,7 @@ def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[
             if all(rule.can_see(facts, node) for node in facts.members):
                 checked_labels.add(rule.label)
 
-    # Another rule can find the same fault in other data.
+    # Another rule may detect the same fault from different data.
     covered_labels = {rule.label for rule in all_rules if any(key in measured for key in rule.graph_keys)}
     unchecked_labels = {rule.label for rule in rules} - checked_labels - covered_labels
     return [f"“{label}”" for label in sorted(checked_labels)], [f"“{label}”" for label in sorted(unchecked_labels)]

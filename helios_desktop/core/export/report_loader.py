@@ -1,7 +1,7 @@
-"""Reads a time range of a recording for a report.
+"""Load a recording's time range for a report.
 
-Incidents and events come from the index of the recording, and graphs from its checkpoints. Only what follows the last
-checkpoint before a time of interest is folded again.
+Incidents and events come from the recording's index, and graphs from its checkpoints. Observations are only replayed
+from the last checkpoint before each time of interest.
 """
 
 import dataclasses
@@ -34,17 +34,17 @@ from helios_protocol.timestamps import EpochNs
 MAX_INCIDENT_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2
 _SAMPLES_SHARE: Final = 0.7
-"""Reading the sessions and the samples takes these shares of the progress bar."""
+"""Fractions of the progress bar allotted to reading sessions and samples."""
 
 
 @dataclasses.dataclass(frozen=True)
 class RecordedRange:
-    """The recorded part of a time range, as `read_range` yields it.
+    """The recorded part of a time range, as yielded by `read_range`.
 
     Attributes:
         reader: The file, which is open only within the `with` block.
         manifest: The description of the whole file.
-        span: Start and excluded end. It is never empty, even if nothing was recorded.
+        span: Start and exclusive end. It is never empty, even if nothing was recorded.
         summary: The sessions, gaps and incidents in the range.
     """
 
@@ -54,14 +54,14 @@ class RecordedRange:
     summary: RangeSummary
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
-        """Read the samples of this range from the file. It blocks; call it within the `with` block of `read_range`.
+        """Load the range's samples into `curves`. This blocks, and must be called inside the `read_range` context.
 
         Args:
             curves: The collectors to which the samples are added.
-            job: Receives the progress, and can cancel the reading.
+            job: Progress and cancellation tracker.
 
         Raises:
-            ExportCancelled: The job was cancelled. If that interrupts SQLite, it is `CancelledError`.
+            ExportCancelled: The job was cancelled. If that interrupts SQLite, `CancelledError` is raised instead.
         """
         runs = recorded_runs(self.reader, *self.span)
         blocks = [(run.until_ns, *numbered) for run in runs for numbered in enumerate(run.blocks)]
@@ -74,13 +74,13 @@ class RecordedRange:
 
 @contextmanager
 def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None, job: Job) -> Iterator[RecordedRange]:
-    """Open a file for the length of a `with` block, and summarise a time range.
+    """Open a recording and yield a `RecordedRange` that summarises the given time range.
 
     Args:
         source: The journal or recording.
-        since_ns: The start; None for the start of the recording.
-        until_ns: The end, which is excluded; None for the end of the recording.
-        job: Receives the progress, and can cancel the reading.
+        since_ns: Start time, or None for the start of the recording.
+        until_ns: Exclusive end time, or None for the end of the recording.
+        job: Progress and cancellation tracker.
 
     Raises:
         RecordingError: The file cannot be read.
@@ -97,7 +97,10 @@ def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None,
 
 
 def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> RangeNs:
-    """Return the recorded part of the requested range. It is never empty, because positions are relative to it."""
+    """Clip the requested range to the recording.
+
+    The result is never empty, since chart positions are relative to it.
+    """
     if manifest.first_ns is None or manifest.last_ns is None:
         first_ns = since_ns or until_ns or time.time_ns()
         return first_ns, max(first_ns, until_ns or first_ns) + 1
@@ -110,7 +113,7 @@ def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | No
 
 
 def _read_session(reader: JournalReader, part: TimeSlice, span: RangeNs, *, is_last: bool, job: Job) -> RecordedPart:
-    """Return the session of one part."""
+    """Load the start and end states, incident events and roles for one contiguous slice."""
     begin = slice_start(reader, part, job.step)
     after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
     # If the run continues after the range, its last state is valid until the end of the range.
@@ -119,7 +122,7 @@ def _read_session(reader: JournalReader, part: TimeSlice, span: RangeNs, *, is_l
     events: list[Event] = []
     incident_filter = EventFilter(types=INCIDENT_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
     for block in Search(reader, incident_filter).events():
-        # Without the raw messages, which need much more memory than the rest.
+        # Drop the raw messages, which dominate memory use.
         events += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
         read_until_ns = events[-1].at_ns if events else part.first_ns
         job.update(_SESSIONS_SHARE * max(0, read_until_ns - span[0]) / (span[1] - span[0]))

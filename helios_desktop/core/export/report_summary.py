@@ -1,4 +1,4 @@
-"""The sessions and incidents in the time range of a report."""
+"""Summary of the recording sessions and incidents within a report's time range."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -16,14 +16,14 @@ from helios_protocol.timestamps import EpochNs
 
 @dataclass(frozen=True)
 class RecordedPart:
-    """An unbroken part of a recording, also called a session.
+    """A contiguous part of a recording, also called a session.
 
     Attributes:
         begin: The state at the start.
         end: The state at the end.
-        events: The events about incidents, without their raw messages.
+        events: Incident events, without their raw messages.
         roles: The roles by node, oldest first.
-        is_cut: Whether reading stopped at the limit of events, so that later events may be missing.
+        is_cut: Whether reading stopped at the event limit, so later events may be missing.
     """
 
     since_ns: EpochNs
@@ -36,28 +36,28 @@ class RecordedPart:
 
 
 class ReportedIncident(NamedTuple):
-    """An incident in its last known form (`row`), and the last part of the recording that has it (`session`)."""
+    """An incident's last known state (`row`) and the last session in which it appears."""
 
     row: IncidentRow
     session: RecordedPart
 
     @property
     def incident(self) -> Incident:
-        """The incident of the row."""
+        """The underlying incident."""
         return self.row.incident
 
     @property
     def end_ns(self) -> EpochNs:
-        """When the incident was over, or was last observed."""
+        """Time at which the incident ended or was last observed."""
         return self.incident.until_ns or self.row.last_ns
 
 
 @dataclass(frozen=True)
 class RangeSummary:
-    """What was recorded in a time range.
+    """The sessions, gaps and incidents in a time range.
 
     Attributes:
-        sessions: The unbroken parts of the recording, oldest first.
+        sessions: The contiguous parts of the recording, oldest first.
         missing: The periods that were not recorded.
         incidents: The incidents, oldest first.
     """
@@ -78,16 +78,16 @@ class RangeSummary:
 
 
 def summarize_range(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan]) -> RangeSummary:
-    """Return the summary of a time range, with its events grouped into incidents. No file is read.
+    """Summarize a time range, grouping its events into incidents. Performs no I/O.
 
     Args:
-        sessions: The unbroken parts of the recording in the range, oldest first.
+        sessions: The contiguous parts of the recording in the range, oldest first.
         missing: The periods that were not recorded, which become `RangeSummary.missing`.
     """
     found: dict[tuple[str, int], ReportedIncident] = {}
     for session in sessions:
         later = final_rows(session.end)
-        if session is sessions[-1]:  # the end of the report is its present
+        if session is sessions[-1]:  # only the last session can have ongoing incidents
             later += (row for row in open_rows(session.end, session.until_ns) if row.incident.over_ns is None)
         for row in incident_rows(chain(open_incident_events(session.begin), session.events), later):
             found[row.incident.key] = ReportedIncident(row, session)

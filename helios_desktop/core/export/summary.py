@@ -1,7 +1,7 @@
-"""How a report and a Markdown export begin: a title, the impact, the cause, the state at the end, and the notes.
+"""Executive summary for reports and Markdown exports: title, impact, cause, final state and notes.
 
-It follows from the timeline's rows, so it agrees with the table below it. It is read later, so even an incident that
-lasts is in the past tense.
+The summary is derived from timeline rows, so it is consistent with the table below it. It uses the past tense even for
+ongoing incidents, since it will be read later.
 """
 
 from collections.abc import Iterator, Sequence
@@ -34,22 +34,22 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _MAX_LISTED: Final = 3
-"""Further interruptions and incidents are summed up, so that the opening fits on one screen."""
+"""Maximum number of outages or incidents listed individually, so that the summary fits on one screen."""
 _MAX_NOTES: Final = 5
 _DATA_TITLES: Final = {
     "data_lost": "Data was lost",
     "split_brain": "Writes may have been lost",
     "data_differs": "Data differed between members",
 }
-"""These causes matter more than any outage. The worst comes first."""
+"""Titles for data integrity faults, most severe first. These outrank any outage."""
 
 
 class ExportSummary(NamedTuple):
-    """The summary of a time range, as plain text with the full names of the nodes.
+    """Plain-text summary of a time range, using full node names.
 
     Attributes:
-        title: The worst thing that happened, without a full stop.
-        paragraphs: The sentences by their label, such as `Cause`. None is empty.
+        title: Headline describing the worst impact, without a full stop.
+        paragraphs: Non-empty paragraphs, keyed by label, such as `Cause`.
     """
 
     title: str
@@ -68,14 +68,14 @@ def opening_of(
     zone: tzinfo | None,
     about: tuple[str, int] | None = None,
 ) -> ExportSummary:
-    """Return the summary of a time range. An incident that overlaps the range counts as a whole.
+    """Summarize a time range. Incidents that overlap the range are included in full.
 
     Args:
-        timeline: The rows of the cluster.
+        timeline: The cluster's timeline.
         states: The last state of each session in the range, oldest first.
-        span: The start and the excluded end of the range.
-        zone: The time zone; None for local time.
-        about: The `Incident.key` of the incident that gives the title; None for the most important one.
+        span: The start and exclusive end of the range.
+        zone: The time zone, or None for local time.
+        about: The `Incident.key` of the incident to use for the title, or None for the most important one.
     """
     if timeline.lacks_events():
         return _NOT_ANALYZED
@@ -92,14 +92,14 @@ def opening_of(
 
 
 def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity, bool]:
-    """Return a sort key that ranks incidents by the danger to the data, then by their worst outage and severity."""
+    """Return a sort key that ranks incidents by data loss risk, then worst outage, then severity."""
     weight = max((outage.weight for outage in incident.outages if outage.is_harmful), default=(False, -1))
-    was_down = any(fault.is_proved_stop for fault in incident.faults)  # if found afterwards, that is only a notice
+    was_down = any(fault.is_proved_stop for fault in incident.faults)  # only a notice if detected retrospectively
     return max(map(_danger, incident.faults)), weight, incident.severity, was_down
 
 
 def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[RangeNs]:
-    """Return the parts of `span` in which nothing was recorded, or no server reported. They can overlap."""
+    """Return the possibly overlapping periods within `span` in which nothing was recorded or no server reported."""
     gaps = [(row.at_ns, row.until_ns) for row in periods if row.type in UNSEEN_TYPES]
     for state in states:
         silences = ((blind.since_ns, blind.until_ns or state.now_ns) for blind in state.blind_spans)
@@ -110,7 +110,7 @@ def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], s
 
 
 class _Account:
-    """Words the parts of an `ExportSummary`. The arguments are those of `opening_of`."""
+    """Builder for the sections of an `ExportSummary`. Takes the same arguments as `opening_of`."""
 
     def __init__(
         self,
@@ -131,7 +131,7 @@ class _Account:
         self._incidents = sorted(
             incidents.values(), key=lambda incident: (incident.key == about, importance(incident)), reverse=True
         )
-        self._subjects = self._incidents[:1] if about in incidents else self._incidents  # of the title
+        self._subjects = self._incidents[:1] if about in incidents else self._incidents  # used for the title
 
         periods = timeline.periods()
         self._gaps = times_without_data(periods, states, span)
@@ -157,7 +157,7 @@ class _Account:
 
     def title(self) -> str:
         if self._incidents:
-            # A time without data can hide a longer outage than any that was seen.
+            # A data gap may hide a longer outage than any that was observed.
             caveat = f"; no data for {age_text(covered_ns(self._gaps))}" if self._gaps else ""
             return self._worst_effect() + caveat
         if not any(state.members for state in self._states):
@@ -268,13 +268,16 @@ class _Account:
                 yield f"{self._period(incident)}: {self._lost_quorum(incident) or _faults_text(incident)}"
 
     def _period(self, incident: Incident) -> str:
-        """Return when an incident was observed. Its start alone would misdate a later fault that is named first."""
+        """Format an incident's observed time range.
+
+        The start alone would misdate a later fault that is listed first.
+        """
         since = self._time(incident.since_ns)
         until = self._time(max(row.until_ns for row in self._rows_of(incident)))
         return since if since == until else f"{since} to {until}"
 
     def _lost_quorum(self, incident: Incident) -> str:
-        """Return how the faults cost the quorum; "" unless that explains the incident's worst outage."""
+        """Describe how the faults caused a loss of quorum, or return "" if that does not explain the worst outage."""
         nodes_by_outage = {row.outage: row.nodes for row in self._rows_of(incident) if row.outage}
         outage = max(nodes_by_outage, key=attrgetter("weight"), default=None)
         if outage is None or outage.certainty is Certainty.LOCAL:
@@ -293,7 +296,7 @@ class _Account:
         sequel = f", and then {members_text(later_nodes)} too" if later_nodes else ""
         return as_sentence(f"{phrase(first_part)}{sequel}, so {effect}", *voters)
 
-    # --- The end ------------------------------------------------------------------------------------------------------
+    # --- Final state --------------------------------------------------------------------------------------------------
 
     def ending(self) -> Iterator[str]:
         last_gap = next((gap for gap in self._gaps if gap[1] + NS >= self._end_ns), None)
@@ -327,13 +330,13 @@ class _Account:
             yield "The damage cannot be undone."
 
     def _is_unresolved(self, row: Row) -> bool:
-        """Return whether a fault or an outage lasted until the end of the range."""
+        """Return whether a fault or outage was still ongoing at the end of the range."""
         if row.covers(self._end_ns):
             return True
         if row.end_ns is not None:
             return False
 
-        # A recording cuts off the row where it was last observed, which is a little before the end.
+        # In a recording, the row ends at its last observation, slightly before the end of the range.
         for incident in self._end.open_incidents:
             starts_ns = [fault.since_ns for fault in incident.faults if fault.until_ns is None]
             starts_ns += (outage.began_ns.latest for outage in incident.outages if outage.ended_ns is None)
@@ -363,7 +366,7 @@ class _Account:
 
 
 def _danger(fault: Fault) -> int:
-    """Return how much a fault endangers the data; 0 if it does not. The data of one member can be replaced."""
+    """Rank a fault's risk to data integrity, or return 0 for none. Data loss on a single member is recoverable."""
     is_about_data = fault.cause in _DATA_TITLES and not (fault.cause == "data_lost" and fault.node)
     return len(_DATA_TITLES) - list(_DATA_TITLES).index(fault.cause) if is_about_data else 0
 
@@ -373,7 +376,7 @@ def _is_certain(outage: Outage) -> bool:
 
 
 def _total(outages: Sequence[Outage], noun: str) -> str:
-    """Return a sentence with the number of outages, and the sum of their durations."""
+    """Format the number of outages and their total duration."""
     limits_ns = [outage.longest_ns for outage in outages if outage.longest_ns is not None]
     longest_ns = sum(limits_ns) if len(limits_ns) == len(outages) else None
     duration = duration_range_text(sum(outage.shortest_ns for outage in outages), longest_ns)
