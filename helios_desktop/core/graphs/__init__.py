@@ -1,1 +1,1 @@
-"""The model of the graphs, which the window and the report draw: their lines, units, axes and readings."""
+"""GUI-independent graph models shared by the app and the HTML report: lines, units, axes and displayed values."""

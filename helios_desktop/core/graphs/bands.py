@@ -1,4 +1,4 @@
-"""The times without writes or without data, which the window and the report shade in every graph."""
+"""Compute the shaded graph bands that mark write outages and data gaps."""
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
@@ -16,11 +16,11 @@ from helios_protocol.topics import Topic
 
 
 class Band(NamedTuple):
-    """A time range in which writes may have been stopped, or there is no data. Only the latter is hatched.
+    """A possible write outage or a data gap. Only data gaps are hatched.
 
     Attributes:
-        outage: The outage; None for a time without data.
-        proved_ns: Start and end of the part in which writes were certainly or probably stopped, which is red.
+        outage: The outage, or None for a data gap.
+        proved_ns: Subrange in which writes were certainly or probably stopped, drawn in red.
     """
 
     since_ns: EpochNs
@@ -30,13 +30,13 @@ class Band(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The label, with the duration that the timeline has for the outage; "" for a time without data."""
+        """Label including the outage duration shown in the timeline, or "" for a data gap."""
         if (outage := self.outage) is None:
             return ""
         if not (outage.is_lasting or outage.has_minimum):
             return f"writes may have paused{outage.for_text}"
         what = "writes probably stopped" if outage.is_probable else outage.label + ("" if outage.is_proved else " seen")
-        # Graphs are drawn less often than the panels, so a duration that still grows would differ from theirs.
+        # Omit an ongoing outage's duration: graphs refresh less often than panels, so the two would disagree.
         return what if outage.ended_ns is None else what + outage.for_text
 
 
@@ -44,9 +44,9 @@ def bands(periods: Sequence[GraphPeriod], since_ns: EpochNs, until_ns: EpochNs) 
     """Return the bands that overlap a time range, unsorted and not clipped to the range.
 
     Args:
-        periods: The data, oldest first. A band ends with its period, and a pause between two periods is a band too.
+        periods: The data, oldest first. Bands are clipped to their period, and gaps between periods also become bands.
         since_ns: The start of the range.
-        until_ns: The end of the range, which is excluded.
+        until_ns: The exclusive end of the range.
     """
     all_bands = bands_between(periods)
     all_bands += (band for period in periods for band in _bands_of(period))
@@ -54,7 +54,7 @@ def bands(periods: Sequence[GraphPeriod], since_ns: EpochNs, until_ns: EpochNs) 
 
 
 def bands_between(periods: Sequence[GraphPeriod]) -> list[Band]:
-    """Return the times between successive periods in which the cluster was not monitored, oldest first."""
+    """Return bands for the unmonitored gaps between consecutive periods, oldest first."""
     between = (Band(period.until_ns, after.since_ns) for period, after in pairwise(periods))
     return [band for band in between if band.until_ns - band.since_ns > STATUS_PERIOD_NS]
 
@@ -67,7 +67,7 @@ def _bands_of(period: GraphPeriod) -> Iterator[Band]:
     for blind in state.blind_spans:
         since_ns = max(blind.since_ns, first_ns)
         end_ns = min(blind.until_ns or last_ns, last_ns)
-        # While only the status is turned off, the other graphs have data. It takes a period to stop and to resume.
+        # Other graphs still have data while only the status topic is off. Allow time for it to stop and resume.
         for gap in off:
             if gap.since_ns < end_ns and since_ns < (gap.until_ns or last_ns):
                 if gap.since_ns - since_ns > STALE_AFTER_NS:

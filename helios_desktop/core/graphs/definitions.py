@@ -1,4 +1,4 @@
-"""Which graphs there are: their titles, lines and units."""
+"""Definitions of the available graphs: titles, lines, units and thresholds."""
 
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -51,7 +51,7 @@ COMMIT_RATE: Final = "commit_rate"
 LAG: Final = "lag"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
-"""This graph of a rule takes the place of the latency if a source measures disks and not RPCs."""
+"""Key of the rule-defined graph that replaces the latency graph for sources that measure disks rather than RPCs."""
 _APPEND_ENTRIES: Final = "append_entries"
 _P50_AND_P99: Final = "p50 and p99"
 _STATISTICS: Final = {
@@ -64,20 +64,20 @@ _STATISTICS: Final = {
     "max": "Maximum of the RPCs",
 }
 METRIC: Final = "metric:"
-"""The keys of custom metrics begin with this."""
+"""Key prefix for custom metric graphs."""
 
 
 class GraphLine(NamedTuple):
-    """One line of a graph.
+    """Definition of one line in a graph.
 
     Attributes:
         name: The label, such as `node2`, `node2 p99` or `cluster`.
         key: The series that is drawn.
         is_member: Whether the line belongs to one member, and so has that member's name and colour.
         is_faint: Whether it is a secondary line, such as p50 beside p99.
-        has_sender: The line sums up the RPCs of one node to all its peers. `senders_of` says which node that is.
-        is_total: Its values cover all time since the server's start.
-        is_drawn: False if it is only in the legend, and does not set the axis.
+        has_sender: Whether the line aggregates one node's RPCs to all its peers. `senders_of` identifies the node.
+        is_total: Whether the values are cumulative since the server started.
+        is_drawn: False for legend-only lines, which do not affect the axis.
         sender: The node that measured the line, once `GraphRow` has split it by sender; otherwise "".
     """
 
@@ -91,7 +91,7 @@ class GraphLine(NamedTuple):
     sender: str = ""
 
     def is_named(self, name: str | None) -> bool:
-        """Return whether `name` is the line's name, with or without the sender, which it shows only among several."""
+        """Return whether `name` matches this line, with or without the prefix added when there are several senders."""
         if not self.sender:
             return name == self.name
         statistic = self.name.removeprefix(f"{self.sender} ")
@@ -99,7 +99,7 @@ class GraphLine(NamedTuple):
 
     @property
     def member(self) -> str:
-        """The node in the line's name, such as `node2` for `node2 p99`; the whole name if it contains no node."""
+        """The line's node, such as `node2` for `node2 p99`, or the full line name if it contains no node."""
         if self.sender and self.name.startswith(f"{self.sender} "):
             return self.sender
         return self.key.name if self.key.kind == "peer" else self.name
@@ -107,10 +107,10 @@ class GraphLine(NamedTuple):
 
 @dataclass(frozen=True)
 class Quantity:
-    """How values of one kind are written.
+    """Unit and formatters for one kind of value.
 
     Attributes:
-        unit: The unit of raw numbers, when they are copied or entered; "" for counts.
+        unit: Unit used when raw numbers are copied or entered, or "" for counts.
         text: Formats a value with its unit.
         tick: Formats a round value for the axis.
     """
@@ -138,33 +138,33 @@ _BY_SUFFIX: Final = {
     **dict.fromkeys(("milliseconds", "ms"), LATENCIES),
     "bytes": _BY_UNIT["B"],
 }
-"""A custom metric declares its unit only by the end of its name."""
+"""Quantities by metric name suffix, which is the only way for a custom metric to declare its unit."""
 
 
 @dataclass(frozen=True)
 class GraphDefinition:
-    """Declares what a graph shows, without any data.
+    """Static description of a graph, independent of its data.
 
     Attributes:
-        key: Identifies the graph. It never changes, because settings contain it.
-        title: The name for people.
-        quantity: How the values are formatted.
-        lines: Selects the lines, given the keys of the known series and the state.
-        explanation: Sentences about what the values mean.
-        caption: The text above the graph.
-        highest: The label for the highest of several lines, such as "slowest follower"; "" for that line's name.
-        topic: The subscription that the graph needs, if any.
-        note: Returns an addition to a line's value, or "", given its samples and a time in seconds since the epoch.
-        placeholder: Returns why the graph is empty although the cluster is connected.
-        is_stepped: Whether a value is valid until the next value.
-        threshold: A value above it is drawn as a warning; infinite for none.
-        valid_s: A longer time without a sample is a gap. Infinite if there are samples only when something happens.
-        is_low_bad: Whether the extreme of an incident is the lowest value instead of the highest.
-        is_estimate: Whether the values come from the buckets of a histogram.
-        is_of_followers: Whether the leader has no value.
-        metric: The kind and the name of its series, if the graph is that of a custom metric.
-        is_log: The scale that the user has chosen; None for the one that suits the values.
-        is_own_threshold: The user has set `threshold`, so the axis always has room for it.
+        key: Stable identifier. It is stored in settings and must not change.
+        title: Display name.
+        quantity: Unit and value formatters.
+        lines: Selects the lines, given the known series keys and the cluster state.
+        explanation: Help text describing the values.
+        caption: Text shown above the graph.
+        highest: Label for the highest of several lines, such as "slowest follower", or "" to use the line's name.
+        topic: Subscription topic that the graph requires, if any.
+        note: Returns an annotation for a line's value, or "", given its samples and a time in epoch seconds.
+        placeholder: Returns the message shown if the graph is empty while the cluster is connected.
+        is_stepped: Whether each value stays valid until the next sample.
+        threshold: Warning threshold, or infinity for none.
+        valid_s: Maximum time between samples before a gap is shown. Infinite for event-driven series.
+        is_low_bad: Whether an incident's worst value is the minimum rather than the maximum.
+        is_estimate: Whether values are estimated from histogram buckets.
+        is_of_followers: Whether only followers have values.
+        metric: Series kind and name, for custom metric graphs.
+        is_log: User's choice of logarithmic scale, or None to choose automatically.
+        is_own_threshold: Whether the user set `threshold`, in which case the axis always includes it.
     """
 
     key: str
@@ -191,11 +191,11 @@ class GraphDefinition:
 
     @property
     def threshold_text(self) -> str:
-        """The label of `threshold`, above which values are drawn as a warning, such as `slow above 128 ms`."""
+        """Label for the warning threshold, such as `slow above 128 ms`."""
         return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.threshold)}"
 
     def axis(self, values: Array, usual: float) -> AxisRange:
-        """Return a value axis with room for all values.
+        """Return a value axis that fits all the values.
 
         Args:
             values: At least one value.
@@ -207,22 +207,22 @@ class GraphDefinition:
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped, is_log=self.is_log)
 
     def usual_text(self, value: float, peak: float | None = None) -> str:
-        """Return a usual value with two digits, as the row of a rise in latency has it.
+        """Format a baseline value to two significant digits, matching the timeline's latency spike rows.
 
-        A gauge keeps its digits, and so does a value that would be rounded to more than the `peak` beside it.
+        Gauges are not rounded, nor are values that rounding would push above `peak`.
         """
         rounded = two_digits(value)
         passes_peak = peak is not None and value <= peak < rounded
         return self.value_text(value if self.quantity is GAUGES or passes_peak else rounded)
 
     def value_text(self, value: float) -> str:
-        """Return a value with its unit, after `≈` if it is an estimate."""
+        """Format a value with its unit, prefixed with `≈` if it is an estimate."""
         return ("≈" if self.is_estimate else "") + self.quantity.text(value)
 
 
 def standard_graphs() -> list[GraphDefinition]:
-    """Return the built-in graphs, which no rule declares: latency, round trip, commits, lag and term."""
-    latency = _percentile_graph(("", ALL_RPCS), "p99")  # its title names no RPC
+    """Return the built-in graphs: latency, round trip, commits, lag and term."""
+    latency = _percentile_graph(("", ALL_RPCS), "p99")  # the title does not name an RPC type
     return [
         latency,
         GraphDefinition(
@@ -282,7 +282,7 @@ def standard_graphs() -> list[GraphDefinition]:
 
 
 def _period_text(state: ClusterState) -> str:
-    """Return how often a status arrives."""
+    """Format the interval between status messages."""
     period_ns = max(observer.capabilities.status_period_ns for observer in state.observers.values())
     return amount_text(period_ns / NS, "s")
 
@@ -292,14 +292,14 @@ def _stats_in(statistic: str) -> Sequence[str]:
 
 
 def latency_choices(keys: Collection[SeriesKey], visible_count: Callable[[SeriesKey], int]) -> dict[str, list[str]]:
-    """Return what the user can choose for `latency_graph`.
+    """Return the RPC types and statistics that the user can select for `latency_graph`.
 
     Args:
         keys: The keys of all known series.
-        visible_count: Returns how many samples of a series are in view.
+        visible_count: Returns the number of visible samples in a series.
 
     Returns:
-        The statistics by kind of RPC, such as `{"append_entries": ["p99", "p50"]}`. The first kind and the first
+        The statistics by RPC type, such as `{"append_entries": ["p99", "p50"]}`. The first type and the first
         statistic are the defaults.
     """
     stats: dict[str, set[str]] = {}
@@ -310,7 +310,7 @@ def latency_choices(keys: Collection[SeriesKey], visible_count: Callable[[Series
     def sample_count(rpc: str) -> int:
         return sum(visible_count(key) for key in keys if key.kind == "peer" and key.stat == "p99" and key.rpc == rpc)
 
-    # A report has either AppendEntries or the mix of all RPCs. The default is the one that fills more of the view.
+    # A report has either AppendEntries or an aggregate of all RPCs. Default to whichever has more visible samples.
     rpcs = sorted(stats)
     if ALL_RPCS in rpcs and ("" not in rpcs or sample_count(ALL_RPCS) > sample_count("")):
         rpcs.remove(ALL_RPCS)
@@ -331,7 +331,7 @@ def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> Grap
 
     Args:
         keys: The keys of all known series.
-        rpc: A key of the choices, such as `append_entries`.
+        rpc: The RPC type, such as `append_entries`.
         statistic: One of the choices for that RPC, such as `p99`.
     """
     percentile_rpcs = {_rpc_of(key) or _APPEND_ENTRIES for key in keys if key.kind in ("peer", "rpc")}
@@ -350,7 +350,7 @@ def latency_graph(keys: Collection[SeriesKey], rpc: str, statistic: str) -> Grap
 
 
 def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
-    """Return the graph of one of `_STATISTICS`. In `rpcs`, "" stands for AppendEntries."""
+    """Build the latency graph for a statistic in `_STATISTICS`. In `rpcs`, "" means AppendEntries."""
     graph = GraphDefinition(
         key=LATENCY,
         title=f"Latency {statistic}",
@@ -367,7 +367,7 @@ def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
     if rpcs[0] in ("", ALL_RPCS):
         return graph
 
-    # The other kinds are rare, and have a value only when such an RPC was sent.
+    # Other RPC types are rare, and only have a value when one was sent.
     return replace(
         graph,
         title=f"{rpcs[0]} {statistic}",
@@ -403,7 +403,7 @@ def _latency_placeholder(state: ClusterState, *, is_mix: bool = False) -> str:
 def _latency_lines(
     rpcs: Sequence[str], stats: Sequence[str], keys: Collection[SeriesKey], _state: ClusterState
 ) -> list[GraphLine]:
-    """Return a line per follower and statistic; one for all followers if the gateway reports no more."""
+    """Return one line per follower and statistic, or aggregate lines if the gateway has no per-peer data."""
     matching_keys = [key for key in _keys(keys, "peer", "rpc") if key.stat in stats and _rpc_of(key) in rpcs]
     matching_keys = [key for key in matching_keys if key.observer == matching_keys[0].observer]
     peer_keys = [key for key in matching_keys if key.kind == "peer"]
@@ -418,7 +418,7 @@ def _latency_lines(
 
 
 def _rpc_of(key: SeriesKey) -> str:
-    """Return the kind of RPC, or "" for AppendEntries."""
+    """Return a series' RPC type, or "" for AppendEntries."""
     return key.name if key.kind == "rpc" and not is_heartbeat(key.name) else key.rpc
 
 
@@ -444,10 +444,10 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
 
 
 def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return all graphs of a source except those of custom metrics. Several can have the key `LATENCY`.
+    """Return all of a source's graphs except custom metrics. Several may share the key `LATENCY`.
 
-    First come the `range_graphs` (average, minimum and maximum latency), then the `standard_graphs` (including p99
-    latency), and then the `measured_graphs`, which rules declare.
+    The order is `range_graphs` (average, minimum and maximum latency), `standard_graphs` (including p99
+    latency), then the rule-defined `measured_graphs`.
 
     Args:
         keys: The keys of all known series. The standard graphs are always returned, the others only if they have a
@@ -457,7 +457,7 @@ def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
 
 
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return each graph that a rule declares, if `keys` has a series of measured values for that graph."""
+    """Return the rule-defined graphs that have a measured series in `keys`."""
     measured_names = {key.name for key in keys if key.kind == "measured"}
     return [
         GraphDefinition(
@@ -476,7 +476,7 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
 
 
 def range_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
-    """Return a latency graph per kind of RPC that has average, minimum and maximum instead of percentiles.
+    """Return a latency graph for each RPC type that reports average, minimum and maximum instead of percentiles.
 
     `keys` are the keys of all known series. AppendEntries comes first. All returned graphs have the key `LATENCY`.
     """
@@ -523,7 +523,7 @@ def _has_totals(rpc: str, keys: Collection[SeriesKey]) -> bool:
 
 
 def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:
-    """Return a graph per custom metric. A histogram gets a graph of its mean, and none of its count.
+    """Return one graph per custom metric. For histograms, the mean is graphed instead of the count where available.
 
     Args:
         keys: The keys of all known series. Keys that do not belong to custom metrics are ignored.
@@ -564,7 +564,7 @@ def _metric_graph(kind: SeriesKind, name: str, sent_help: str, *, is_distributio
         caption = "Mean of the latest observations"
         explanation = f"{help_text}\n{caption}.".strip()
     elif is_distribution:
-        # Under its own name, the rate of a histogram of durations would read like a duration.
+        # Without this prefix, a duration histogram's observation rate could be mistaken for a duration.
         title = f"Count of {name}"
         quantity = RATES
         caption = "Observations per second. Their values are unknown"
@@ -575,7 +575,7 @@ def _metric_graph(kind: SeriesKind, name: str, sent_help: str, *, is_distributio
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
 
     return GraphDefinition(
-        key=f"{METRIC}{kind}:{name}",  # with the kind, so that the key is the same in every cluster
+        key=f"{METRIC}{kind}:{name}",  # include the kind, so the key is the same in every cluster
         title=title,
         quantity=quantity,
         lines=partial(_by_observer, kind, name),
@@ -598,7 +598,7 @@ def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state
 
 
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
-    """Return the keys of these kinds in order: first the whole cluster, then single gateways."""
+    """Return the sorted keys of the given kinds, with cluster-wide series before per-gateway series."""
     return sorted(
         (key for key in keys if key.kind in kinds),
         key=lambda key: (name_order(key.observer), key.kind, name_order(key.name), key),
@@ -606,9 +606,9 @@ def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
 
 
 def node_name_of(name: str, state: ClusterState) -> str:
-    """Return the name of the node behind the observer `name`, which is a key of `state.observers`.
+    """Resolve an observer name (a key of `state.observers`) to its node name.
 
-    The result is `name` itself if the node is unknown, or if a load balancer switches between nodes.
+    Falls back to `name` if the node is unknown or a load balancer alternates between nodes.
     """
     observer = state.observers.get(name)
     if observer is None or observer.node is None or observer.is_balanced:

@@ -1,4 +1,4 @@
-"""One graph: its lines in the visible time range, its axis, and the values beside it."""
+"""View model for a single graph: visible lines, value axis, legend and headline value."""
 
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -47,26 +47,26 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 _POINTER_PX: Final = 4
-"""The pointer finds a spike that is at most this far away."""
+"""Maximum distance at which the cursor snaps to a spike."""
 
 
 class VisibleData(NamedTuple):
-    """The input that all graphs share. Times count from the epoch.
+    """Input shared by all graphs. Times are relative to the Unix epoch.
 
     Attributes:
-        periods: The data, oldest first, without overlaps.
+        periods: Non-overlapping data periods, oldest first.
         scale: The visible time range and its width.
-        now_ns: The present, or the end of a recording.
-        state: The state of the cluster at that time.
-        stopped: Why nothing is committed now; "" unless writes are proved to be stopped.
-        focus_s: Start and end of an incident or of the user's selection, whose extreme replaces the latest value.
-        pointed_ns: The time under the pointer, if any.
-        node: Hide the lines of all other members; None to show all.
-        blind_ns: Since when no server has reported anything; None if a server reports.
-        affected: The members of a report's incident. Their lines take precedence for the extreme value.
-        placeholder: Explains why a graph is empty, given the graph, `state` and `now_ns`.
-        unusual: The faults and rises that *usually* leaves out, as for `usual_value`.
-        card_state: The state that the cards show, if it was read and its time is in view.
+        now_ns: The current time, or the end of a recording.
+        state: Cluster state at `now_ns`.
+        stopped: Explanation of a confirmed ongoing write outage, otherwise "".
+        focus_s: Incident or selected range, whose extreme value is shown instead of the latest value.
+        pointed_ns: Time under the cursor, if any.
+        node: The only member whose lines are shown, or None for all members.
+        blind_ns: Time since which no server has reported, or None if data is arriving.
+        affected: Members affected by a report's incident. Their lines take precedence for the extreme value.
+        placeholder: Returns the message for an empty graph, given the graph, `state` and `now_ns`.
+        unusual: Faults and latency spikes to exclude from baselines (see `usual_value`).
+        card_state: State shown on the node cards, if it is loaded and its time is visible.
     """
 
     periods: Sequence[GraphPeriod]
@@ -90,16 +90,16 @@ class VisibleData(NamedTuple):
 
 
 class GraphReading(NamedTuple):
-    """The text in the gutter beside a graph.
+    """Headline value shown in the gutter beside a graph.
 
     Attributes:
-        value: The formatted value, or "Off"; "" if there is none.
-        detail: An addition such as `on node2` or `usually 4.6 ms`.
+        value: The formatted value, "Off", or "" if there is none.
+        detail: An annotation such as `on node2` or `usually 4.6 ms`.
         line: The name of the line that has the value, or "".
-        is_old: Whether the value is not current, and is dimmed.
+        is_old: Whether the value is stale and should be dimmed.
         is_high: Whether the value is above the threshold, and is drawn as a warning.
         is_critical: Whether the value shows that writes are stopped.
-        extreme: "peak" or "lowest" for the extreme of the focused time, otherwise "".
+        extreme: "peak" or "lowest" for the extreme in the focused range, otherwise "".
         point: The time of that extreme in seconds since the epoch, and its value.
     """
 
@@ -114,16 +114,16 @@ class GraphReading(NamedTuple):
 
 
 class Trace(NamedTuple):
-    """A trace: a line of a graph with its data.
+    """A graph line together with its samples and drawable points.
 
     Attributes:
         line: The name and the series.
         samples: All samples.
-        visible: The samples in the time range, and for a state the one that holds at its start.
+        visible: The samples in the time range. For a gauge or total, includes the sample in effect at its start.
         points: The downsampled points to draw.
         last: Time (seconds since the epoch) and value of the last sample up to the end of the range.
         has_ended: Whether `last` is no longer a current value.
-        levels: The input of `usual_state`, for a state or a counter.
+        levels: Input for `usual_state`, for gauges, totals and counters.
     """
 
     line: GraphLine
@@ -136,11 +136,11 @@ class Trace(NamedTuple):
 
 
 class LegendRow(NamedTuple):
-    """The figures of one line in the legend. A figure is None if it is unknown.
+    """Legend statistics for one line. Unknown values are None.
 
     Attributes:
-        value: The value at the pointer, or at the end of the range.
-        usual: The median over time, outside of faults and rises.
+        value: The value at the cursor, or at the end of the range.
+        usual: The time-weighted median, excluding faults and latency spikes.
         peak: The highest value in the time range.
         is_leader: Whether the line has no value because its member is the leader.
     """
@@ -153,7 +153,7 @@ class LegendRow(NamedTuple):
 
 
 class _Extreme(NamedTuple):
-    """The worst sample of one line in the focused time, and the line's usual value."""
+    """A line's worst sample in the focused range, and its baseline value."""
 
     name: str
     at_s: float
@@ -162,7 +162,7 @@ class _Extreme(NamedTuple):
 
 
 OFF_READING: Final = GraphReading("Off", is_old=True)
-"""The reading while the graph's subscription is off."""
+"""Headline value shown while the graph's topic is unsubscribed."""
 
 
 def _has_new_extreme(drawn: Samples, recent: Samples) -> bool:
@@ -172,27 +172,27 @@ def _has_new_extreme(drawn: Samples, recent: Samples) -> bool:
 
 
 class GraphRow:
-    """One graph. Call `update` when the data or the time range changed.
+    """View model for one graph. Call `update` whenever the data or time range changes.
 
     Attributes:
-        definition: What the graph shows.
-        isolated: The name of the only line to show; None for all. It takes effect with the next `update`.
-        all_lines: The lines that have data in the time range.
-        lines: Those of `all_lines` that are drawn, or only the isolated line.
-        reading: The text in the gutter.
+        definition: The graph definition.
+        isolated: Name of the only line to show, or None for all lines. Takes effect on the next `update`.
+        all_lines: Lines that have data in the time range.
+        lines: The subset of `all_lines` that is drawn.
+        reading: Headline value shown in the gutter.
         axis: The value axis.
-        placeholder: The placeholder text of an empty graph, otherwise "".
-        data: The input of the last `update`.
-        off: The visible periods in which the graph's topic was turned off.
+        placeholder: Message shown if the graph is empty, otherwise "".
+        data: Input to the latest `update`.
+        off: Visible periods in which the graph's topic was unsubscribed.
         senders: The result of `senders_of`, if the lines have a sender.
-        sender: The node that measured all lines in the time range; "" if there are several, or none is known.
+        sender: The node that measured all visible lines, or "" if there are several or it is unknown.
     """
 
     def __init__(self, definition: GraphDefinition) -> None:
         self.definition = definition
         self.isolated: str | None = None
 
-        # `update` computes these.
+        # Computed by `update`.
         self.data = VisibleData((), TimeScale(0, NS, 1), 0, ClusterState())
         self.off: list[Gap] = []
         self.all_lines: list[Trace] = []
@@ -204,14 +204,14 @@ class GraphRow:
         self._summaries: list[LegendRow] | None = None
         self._lines_by_key: dict[SeriesKey, GraphLine] = {}
 
-        # These also depend on the pointer, so `read` computes them.
+        # Computed by `read`, since they also depend on the cursor.
         self.reading = GraphReading()
         self._points: dict[str, Point] = {}
 
     # --- Lines and axis -----------------------------------------------------------------------------------------------
 
     def update(self, data: VisibleData) -> None:
-        """Compute the lines, the axis and the reading for the time range."""
+        """Recompute the lines, axis and headline value for the visible range."""
         self.data = data
         self.off = self._off_spans()
 
@@ -241,7 +241,7 @@ class GraphRow:
 
     @property
     def is_off(self) -> bool:
-        """Whether the subscription that the graph needs is turned off at the end of the time range."""
+        """Whether the graph's topic is unsubscribed at the end of the visible range."""
         return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
     def gaps(self, bands: Sequence[RangeS]) -> Iterator[RangeS]:
@@ -258,7 +258,8 @@ class GraphRow:
         if not self.lines or math.isinf(self.definition.valid_s):
             return
 
-        lines = [trace.points for trace in self.all_lines]  # an isolated line also pauses while its member leads
+        # An isolated line would also have gaps while its member leads.
+        lines = [trace.points for trace in self.all_lines]
         gaps = times_without_data(lines, scale.since_ns / NS, end_s, scale.width_px, self.definition.valid_s)
         explained_spans = list(bands)
         explained_spans += [(gap.since_ns / NS, (gap.until_ns or math.inf) / NS) for gap in self.off]
@@ -275,7 +276,7 @@ class GraphRow:
         Returns:
             False if `update` is needed too, because a line has started or ended, or has a new minimum or maximum.
         """
-        # Samples can be stamped slightly before they arrive, so the ranges of successive calls overlap.
+        # Samples may be timestamped slightly before they arrive, so overlap the ranges of successive calls.
         recent_s = (self.data.end_s - FRESH_S, math.inf)
         self.data = data
         if self._off_spans() != self.off:
@@ -346,7 +347,7 @@ class GraphRow:
         ]
 
     def _visible_line(self, line: GraphLine, samples: Sampled) -> Trace | None:
-        """Return the line, or None if nothing of it is in the time range."""
+        """Build a line's trace, or return None if no part of it is visible."""
         data = self.data
         start_s = data.scale.since_ns / NS
         end_s = data.scale.until_ns / NS
@@ -385,7 +386,7 @@ class GraphRow:
         return data.placeholder(self.definition, data.state, data.now_ns)
 
     def _fit_axis(self) -> AxisRange:
-        """Make room for all that is drawn, which includes the way to the next sample outside of the time range."""
+        """Fit the axis to all drawn points, including segments that lead to samples outside the visible range."""
         arrays = [evenly_spread(trace.visible.values) for trace in self.lines if len(trace.visible.values)]
         usual = median(np.concatenate(arrays)) if arrays else 0.0
         for trace in self.lines:
@@ -394,13 +395,13 @@ class GraphRow:
         values = np.concatenate([np.empty(0), *arrays])
         return self.definition.axis(values if len(values) else np.zeros(1), usual)
 
-    # --- The reading --------------------------------------------------------------------------------------------------
+    # --- Headline value -----------------------------------------------------------------------------------------------
 
     def read(self, pointed_ns: EpochNs | None) -> None:
-        """Compute the graph's summary value (`reading`) and each line's value (`current`) at the mouse pointer.
+        """Update the headline value (`reading`) and the per-line values (`current`) for the cursor position.
 
         Args:
-            pointed_ns: The time under the pointer. None uses the latest values, except that `reading` is the result of
+            pointed_ns: The time under the cursor. None uses the latest values, except that `reading` is the result of
                 `extreme` if `data.focus_s` is set.
         """
         lines = self.lines if self.isolated else self.all_lines
@@ -419,13 +420,13 @@ class GraphRow:
 
     @property
     def read_lines(self) -> list[Trace]:
-        """The lines that can supply `reading`: `lines` without the secondary ones, unless there are no others."""
+        """Lines eligible for the headline value. Secondary lines are only included if there are no others."""
         main_lines = [trace for trace in self.lines if not (trace.line.key.is_bound or trace.line.is_total)]
         return main_lines or self.lines
 
     @property
     def current(self) -> dict[str, float]:
-        """The values at the pointer, or at the end of the range, by line name. Lines without a value are left out."""
+        """Values at the cursor or the end of the range, by line name. Lines without a value are omitted."""
         return {name: value for name, (_at_s, value) in self._points.items()}
 
     @property
@@ -443,7 +444,7 @@ class GraphRow:
         return self._highest_reading(data.end_s) or self._old_reading()
 
     def _old_reading(self) -> GraphReading:
-        """Return the reading if no line has a current value."""
+        """Return the last known value and its age, for use when no line has a current value."""
         data = self.data
         ended_lines = [trace for trace in self.read_lines if trace.last[0] <= data.end_s]
         if not ended_lines:
@@ -454,7 +455,7 @@ class GraphRow:
         return GraphReading(self.definition.value_text(value), f"{age} ago", latest.line.name, is_old=True)
 
     def _highest_reading(self, at_s: float) -> GraphReading | None:
-        """Return the reading of the highest of the `current` values."""
+        """Build the headline from the highest current value, or return None if there is none."""
         names = [trace.line.name for trace in self.read_lines if trace.line.name in self.current]
         if not names:
             return None
@@ -475,13 +476,13 @@ class GraphRow:
     # --- Extremes -----------------------------------------------------------------------------------------------------
 
     def extreme(self) -> GraphReading | None:
-        """Return the peak within `data.focus_s`, the range of an incident or of the user's selection.
+        """Return the worst value within `data.focus_s`, the incident or selected range.
 
-        For a graph that `is_low_bad`, return the lowest value. The reading also has the line's usual value outside of
-        that range.
+        The worst value is the maximum, or the minimum if `is_low_bad` is set. The result also includes the line's
+        baseline.
 
         Returns:
-            None if no range is focused, or no line has a sample in that range.
+            The reading, or None if no range is focused or it contains no samples.
         """
         if self.data.focus_s is None:
             return None
@@ -506,7 +507,8 @@ class GraphRow:
             name = ""
 
         if unseen_s and value > 0:
-            return GraphReading(detail=f"{age_text(round(unseen_s * NS))} without data")  # it may have been lower then
+            # The gap may hide a lower value.
+            return GraphReading(detail=f"{age_text(round(unseen_s * NS))} without data")
         if definition.is_stepped:
             detail = "" if usual is None or value == usual else f"previously {definition.value_text(usual)}"
             return GraphReading(definition.value_text(value), detail, name)
@@ -536,11 +538,11 @@ class GraphRow:
         if self.definition.is_low_bad and extreme > usual:
             return "average rate" if self.definition.quantity is RATES else "no drop"  # a rate can hide a short stop
         if not self.definition.is_low_bad and extreme < usual:
-            return "no rise"  # a peak beside a higher usual value would read like a mistake
+            return "no rise"  # a peak below the baseline would look like a mistake
         return f"usually {self.definition.usual_text(usual, extreme)}"
 
     def sample_time(self, at_ns: EpochNs) -> EpochNs:
-        """Snap the pointer's time to the worst visible sample near the pointer.
+        """Snap a cursor time to the worst visible sample nearby.
 
         The worst sample is the highest, or the lowest if the graph `is_low_bad`. Without a sample, return `at_ns`.
         """
@@ -554,7 +556,7 @@ class GraphRow:
             part = part_of(trace.visible, since_s, at_s + reach_s)
             points += zip(part.times_s.tolist(), part.values.tolist(), strict=True)
 
-        # Of equally bad samples, the nearest wins.
+        # Break ties by distance.
         worst = max(points, key=lambda point: (self._badness(point[1]), -abs(point[0] - at_s)), default=None)
         return at_ns if worst is None else time_ns(worst)
 
@@ -582,16 +584,16 @@ class GraphRow:
         return sorted(rows, key=lambda row: name_order(row.line.name))
 
     def draws(self, line: GraphLine) -> bool:
-        """Return whether the plot currently shows a line of the legend."""
+        """Return whether the given line is currently plotted."""
         return any(trace.line == line for trace in self.lines)
 
     def sample_of(self, line: GraphLine, *, is_peak: bool) -> Point | None:
-        """Return time (seconds since the epoch) and value of a line's sample; None if there is no such sample.
+        """Return a line's peak or current sample as (epoch seconds, value), or None if there is none.
 
         Args:
             line: The `line` attribute of an item of `all_lines`.
-            is_peak: True selects the highest visible sample. False selects the sample at the pointer, or at
-                the end of the range if there is no pointer.
+            is_peak: True selects the highest visible sample. False selects the sample at the cursor, or at
+                the end of the range if there is no cursor.
         """
         if not is_peak:
             return self._points.get(line.name)
@@ -605,7 +607,7 @@ class GraphRow:
         return LegendRow(trace.line, usual=self._usual(trace), peak=peak)
 
     def _usual(self, trace: Trace) -> float | None:
-        """What the user has zoomed in on is probably not usual, so the time around it counts too."""
+        """Return a line's baseline. Use all loaded data if a range is focused, since that range is likely atypical."""
         data = self.data
         if trace.levels is None:
             usual = None if data.focus_s else usual_value(trace.visible, data.unusual)
@@ -617,12 +619,12 @@ class GraphRow:
 
 
 def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state: ClusterState) -> str:
-    """Return `on node2`, or for several equal values `on all nodes`, `on all followers` or `on 2 nodes`.
+    """Describe which nodes have the highest value: `on node2`, `on all nodes`, `on all followers` or `on 2 nodes`.
 
     Args:
         name: The node with the highest value.
         values: The values of all nodes that have one.
-        graph: Says whether the leader has a value.
+        graph: Determines whether the leader is counted.
         state: Supplies the number of nodes.
     """
     if len(values) == 1 or min(values) != max(values):
@@ -655,7 +657,7 @@ def visible_off_spans(periods: Sequence[GraphPeriod], topic: Topic, scale: TimeS
 
 
 def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> Sampled:
-    """Return the samples of a series in all periods, which are oldest first. No value outlasts its period."""
+    """Concatenate a series across `periods` (oldest first), ending each value's validity with its period."""
     parts = []
     for number, period in enumerate(periods):
         if (series := period.series.get(key)) is not None:
@@ -665,14 +667,14 @@ def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> Sampled:
 
 
 def rates_of(periods: Sequence[GraphPeriod], key: SeriesKey, counter: Sampled) -> Rates:
-    """Return the rates of the counter `key`, given its `samples_of` these periods."""
+    """Compute the rates for counter `key`, given its samples from `samples_of`."""
     return counter_rates(counter, samples_of(periods, SeriesKey("delay", "", "value", key.observer)))
 
 
 def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:
-    """Return whether a line has no value at the end of the range, although its last sample is recent."""
+    """Return whether a line's last sample, however recent, no longer applies at the end of the range."""
     if math.isinf(graph.valid_s):
-        return True  # it has a value only when something happens
+        return True  # event-driven series have no current value
     if graph.topic is Topic.STATUS and data.blind_ns is not None and data.blind_ns / NS <= data.end_s:
         return True
     is_present = data.end_s >= data.now_ns / NS - 1
@@ -680,12 +682,12 @@ def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> b
 
 
 def _holds_at(trace: Trace, at_s: float) -> npt.NDArray[np.bool_]:
-    """Return the mask of the visible sample of a state that still holds at `at_s`. Other series have none."""
+    """Return a mask selecting the visible sample in effect at `at_s`. All False except for gauges and totals."""
     sample = value_at(trace.visible, at_s) if trace.line.key.is_state else None
     return np.equal(trace.visible.times_s, math.nan if sample is None else sample[0])
 
 
 def _time_before(samples: Sampled, at_s: float) -> float:
-    """Return the time of the last sample until `at_s`, or of the first one."""
+    """Return the time of the last sample at or before `at_s`, falling back to the first sample."""
     count = int(np.searchsorted(samples.times_s, at_s, side="right"))
     return float(samples.times_s[max(0, count - 1)])

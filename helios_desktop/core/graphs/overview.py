@@ -1,4 +1,4 @@
-"""A graph in one row of a list: its present value, and a sparkline of its highest line."""
+"""Compact graph summaries for list rows: the current value and a sparkline."""
 
 from collections.abc import Collection, Sequence
 from itertools import pairwise
@@ -33,16 +33,16 @@ from helios_protocol.timestamps import NS, EpochNs
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
 _FRESH_RATE_S: Final = 10.0
-"""An older rate is shown with its age, so that a counter that has stopped does not appear to be growing."""
+"""Age above which a rate is shown with its age, so that a stalled counter does not appear to be growing."""
 
 
 class GraphOverview(NamedTuple):
-    """A graph as one row of a list.
+    """Summary of a graph for display in a list row.
 
     Attributes:
-        value: The formatted latest value; "" if the visible range has none, or the topic is off.
-        note: The rate of a counter, a qualifier such as `on node2` or `unchanged 40 s`, or the age of an old value.
-        sparkline: The highest value in each of `COLUMNS` parts of the visible range; NaN for a part without data.
+        value: The formatted latest value, or "" if the visible range has none, or the topic is off.
+        note: The rate of a counter, a qualifier such as `on node2` or `unchanged 40 s`, or the age of a stale value.
+        sparkline: The highest value in each of `COLUMNS` buckets across the visible range, or NaN if empty.
         is_off: Whether the graph's topic is turned off.
         is_old: Whether the value is no longer current.
     """
@@ -55,7 +55,7 @@ class GraphOverview(NamedTuple):
 
 
 class _LineValue(NamedTuple):
-    """The value of one line. Lines are compared by these fields in order, so a counter that grows comes first."""
+    """One line's current value. Tuples compare in field order, so growing counters rank highest."""
 
     has_rate: bool
     rate: float
@@ -67,15 +67,15 @@ class _LineValue(NamedTuple):
 def graph_overview(
     definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey], at_ns: EpochNs | None = None
 ) -> GraphOverview:
-    """Return the value and the sparkline of a graph.
+    """Compute a graph's current value and sparkline.
 
-    Of several lines, the value is that of the highest; for a counter, that of the line that grows fastest.
+    With several lines, the value comes from the highest line or, for counters, the fastest-growing line.
 
     Args:
         definition: The graph.
         data: The samples and the visible range.
         keys: The keys of all series in `data.periods`.
-        at_ns: The time of the value; None for the end of the range.
+        at_ns: The time of the value, or None for the end of the range.
     """
     at_s = data.end_s if at_ns is None else at_ns / NS
     edges_s = np.linspace(data.scale.since_ns / NS, data.scale.until_ns / NS, COLUMNS + 1)
@@ -113,7 +113,7 @@ def graph_overview(
     overdue_s = MIN_VALID_S
     if not current_values:
         current_values = _without_history(definition, data, at_ns)
-        overdue_s = MAX_VALID_S  # without a history, it is unknown how often a counter is sent
+        overdue_s = MAX_VALID_S  # the reporting interval is unknown without history
     if current_values:
         text = _text(definition, max(current_values).value)
         note = _note(definition, current_values, data.state, at_s=at_s, overdue_s=overdue_s)
@@ -127,7 +127,7 @@ def graph_overview(
 
 
 def _lag_on_card(name: str, state: ClusterState) -> Point | None:
-    """A card has a new lag at once, but the series only with the next tick."""
+    """Return the lag shown on a node's card, which updates immediately while the series waits for the next tick."""
     node = state.nodes.get(name)
     if node is None or node.lag is None or node.lag_ns is None:
         return None
@@ -135,7 +135,7 @@ def _lag_on_card(name: str, state: ClusterState) -> Point | None:
 
 
 def _is_of_former_leader(mean: _LineValue, state: ClusterState, at_s: float) -> bool:
-    """Return whether a mean can cover a time in which its node led, although it no longer does at `at_s`."""
+    """Return whether a mean may include data from a leadership that ended before `at_s`."""
     spans = [span for span in state.role_spans.get(mean.name, ()) if span.since_ns / NS <= at_s]
     ends_s = [following.since_ns / NS for span, following in pairwise(spans) if span.role is Role.LEADER]
     if not ends_s or spans[-1].role is Role.LEADER:
@@ -144,7 +144,7 @@ def _is_of_former_leader(mean: _LineValue, state: ClusterState, at_s: float) -> 
 
 
 def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int | None) -> list[_LineValue]:
-    """Return the values of a custom metric from the state, which also has those beyond the limit of the history."""
+    """Read a custom metric's values from the state, which includes metrics beyond the history's series limit."""
     state = data.state if at_ns is None else data.card_state
     if state is None or definition.metric is None:
         return []
@@ -163,7 +163,7 @@ def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int 
 def _text(definition: GraphDefinition, value: float) -> str:
     if definition.metric is None or definition.metric.kind == "mean":
         return definition.value_text(value)
-    # The value of a counter is its total, and not the rate that its graph has.
+    # Counters show their total here, not the rate that is graphed.
     return sent_number_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
 
 
@@ -191,7 +191,7 @@ def _note(
 
 
 def _highest(samples: Sampled, edges_s: Array) -> Array:
-    """Return the highest value between each two edges. Without a sample there, the one that holds counts."""
+    """Return the maximum per bucket. Empty buckets use the value in effect at their start."""
     peaks = values_at(samples, edges_s[:-1])
     begins = np.searchsorted(samples.times_s, edges_s)
     has_samples = np.diff(begins) > 0

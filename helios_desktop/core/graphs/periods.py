@@ -1,4 +1,4 @@
-"""What is known about a stretch of time: its state and series."""
+"""Graph input types that bundle the cluster state and time series for a period."""
 
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Sequence
@@ -12,20 +12,20 @@ from helios_protocol.timestamps import EpochNs
 
 
 class SeriesSource(Protocol):
-    """Read-only access to time series by key, as offered by a `SeriesStore` or by a copy of its samples."""
+    """Read-only access to time series by key, implemented by `SeriesStore` and by copies of its samples."""
 
     def keys(self) -> Collection[SeriesKey]:
         """Return the keys of all series."""
 
     def get(self, key: SeriesKey, /) -> Sampled | None:
-        """Return the samples of a series; None if the key is unknown."""
+        """Return a series' samples, or None if the key is unknown."""
 
 
 class GraphPeriod(NamedTuple):
-    """The data that graphs need for one stretch of time, from memory or from one recorded run.
+    """Graph data for one contiguous period, from memory or from a recorded run.
 
     Attributes:
-        state: The state at the end or later, which has the history of roles, leaders and outages.
+        state: Cluster state at or after the period's end, which contains the role, leader and outage history.
         series: The samples, which can extend beyond both ends.
         is_reduced: Whether only the extremes of older samples were kept, to save memory.
     """
@@ -38,14 +38,14 @@ class GraphPeriod(NamedTuple):
 
 
 def series_keys(periods: Iterable[GraphPeriod]) -> set[SeriesKey]:
-    """Return the keys of the series that any of the periods has."""
+    """Return the union of the periods' series keys."""
     return {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - not always a mapping
 
 
 def senders_of(sources: Iterable[SeriesSource]) -> list[tuple[float, str]]:
-    """Return from when on, in epoch seconds, which node sent the latency that sums up all its peers.
+    """Return (start time, node) pairs identifying which node reported the aggregate latency over time.
 
-    The list is sorted, and begins at 0. The node is "" if it is unknown, as in the recordings of earlier versions.
+    Times are sorted epoch seconds, starting at 0. The node is "" if unknown, as in recordings from earlier versions.
     """
     changes: set[tuple[float, str]] = set()
     for source in sources:
@@ -57,5 +57,5 @@ def senders_of(sources: Iterable[SeriesSource]) -> list[tuple[float, str]]:
 
 
 def sender_at(senders: Sequence[tuple[float, str]], at_s: float) -> str:
-    """Return the node of a time in epoch seconds, given the result of `senders_of`."""
+    """Look up the sender at `at_s` (epoch seconds) in the result of `senders_of`."""
     return senders[max(0, bisect_right(senders, at_s + SAME_TIME_S, key=itemgetter(0)) - 1)][1]

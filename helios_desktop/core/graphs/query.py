@@ -1,4 +1,4 @@
-"""The one query for the samples of a time range: from a recording, and from the memory of a monitor or a replay."""
+"""Load graph samples for a time range from a recording, a live monitor or a replay."""
 
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
@@ -31,15 +31,15 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 MAX_BYTES: Final = 256 * 1024 * 1024
-"""One query reads this much in full: about two weeks of three etcd members. Older samples are reduced to extremes."""
+"""Full-resolution budget per query, about two weeks for three etcd members. Older samples are reduced to extremes."""
 SAME_TIME_NS: Final = 1_000
-"""The time of a sample is a float, and up to this far from that of its message."""
+"""Tolerance for matching a sample's floating-point time to its message's timestamp."""
 _CHECKPOINTS_AT_ONCE: Final = 20
 _Block = Callable[[], Sequence[SampleRow]]
 
 
 def start_of(series: SeriesStore, default_ns: EpochNs) -> EpochNs:
-    """Return since when all series are complete.
+    """Return the earliest time from which all in-memory series are complete.
 
     Args:
         series: The series in memory, which keep only their latest samples.
@@ -54,12 +54,12 @@ def start_of(series: SeriesStore, default_ns: EpochNs) -> EpochNs:
         first_s = max(float(line.times_s[0]) for line in full_lines)
     else:
         first_s = min(float(line.times_s[0]) for line in lines)
-    # A float of this size is up to 0.1 µs off. The observation of the first sample must not count as an earlier one.
+    # Round down: float error of up to 0.1 µs must not place the first sample's observation before the start.
     return int(math.nextafter(first_s, 0) * NS)
 
 
 def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) -> GraphPeriod:
-    """Return what a monitor or a replay knows without its file.
+    """Wrap a monitor's or replay's in-memory state and series in a `GraphPeriod`.
 
     Args:
         source: The monitor or replay. The period shares its series, and does not copy them.
@@ -70,7 +70,7 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
 
 
 def combined(recorded: Sequence[GraphPeriod], memory: GraphPeriod) -> list[GraphPeriod]:
-    """Return the periods from a file, oldest first, up to the period in memory, and then that period."""
+    """Append the in-memory period to the recorded periods (oldest first), trimming them to avoid overlap."""
     periods = [memory]
     for period in reversed(recorded):
         until_ns = min(period.until_ns, periods[0].since_ns)
@@ -80,15 +80,15 @@ def combined(recorded: Sequence[GraphPeriod], memory: GraphPeriod) -> list[Graph
 
 
 class RecordedRun(NamedTuple):
-    """The part of a run (one monitoring session in a journal) that is in a time range.
+    """The part of a run (one monitoring session in a journal) that falls within a time range.
 
     Attributes:
         run: The whole run.
         since_ns: The start of the part.
-        until_ns: The end of the part, which is excluded.
+        until_ns: The exclusive end of the part.
         state: The state at `until_ns`, or a little later.
-        blocks: Functions that each read some samples from the open file, oldest first. Together they return all samples
-            in the range, and some on either side.
+        blocks: Lazy loaders that each read a batch of samples from the open file, oldest first. Together they return
+            all samples in the range, and some on either side.
     """
 
     run: RunRow
@@ -99,12 +99,12 @@ class RecordedRun(NamedTuple):
 
 
 def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> Iterator[RecordedRun]:
-    """Yield the part of each run that is in a time range, oldest first. Raises as `JournalReader` does.
+    """Yield the runs that overlap a time range, clipped to it, oldest first. Propagates `JournalReader` errors.
 
     Args:
         reader: The journal or recording. Keep it open until the `blocks` of the results have been called.
         since_ns: The start of the range.
-        until_ns: The end of the range, which is excluded.
+        until_ns: The exclusive end of the range.
     """
     for run in reader.runs():
         with reader.snapshot():
@@ -127,24 +127,24 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
 
 
 def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
-    """Return the samples after the last checkpoint. A series that the last checkpoints lack begins after a gap."""
+    """Return the samples after the last checkpoint. Series absent from recent checkpoints start with a gap."""
     samples = new_samples(position.projection.series, position.stored)
     return (SampleRow(with_leading_gap(samples, continued=position.stored), is_after_hole=False),)
 
 
 def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -> list[GraphPeriod]:
-    """Read one period per run in a time range, oldest first. Raises as `JournalReader` does.
+    """Read one period per run in a time range, oldest first. Propagates `JournalReader` errors.
 
     Beyond `MAX_BYTES`, only the extremes of the older samples are kept.
 
     Args:
         reader: The journal or recording.
         since_ns: The start of the range.
-        until_ns: The end of the range, which is excluded.
+        until_ns: The exclusive end of the range.
     """
     periods: list[GraphPeriod] = []
     room = MAX_BYTES
-    # The newest samples are read first, so that the older ones are reduced if there is no room for all.
+    # Read newest first, so that older samples are the ones downsampled if the budget runs out.
     for part in reversed(list(recorded_runs(reader, since_ns, until_ns))):
         rows = (row for block in reversed(part.blocks) for row in reversed(block()))
         series, is_reduced = series_of(rows, room)
@@ -164,11 +164,11 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
 
 
 def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple["RecordedSeries", bool]:
-    """Decode the samples of successive checkpoints. Damaged samples are left out.
+    """Decode the samples from consecutive checkpoints, skipping corrupt data.
 
     Args:
         rows: The samples of each checkpoint, newest first.
-        room: After this many encoded bytes, only the extremes of each checkpoint are kept.
+        room: Budget in encoded bytes, after which only each checkpoint's extremes are kept.
 
     Returns:
         The series by key, and whether `room` was exceeded.
@@ -184,7 +184,7 @@ def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple["Record
 
 
 class RecordedSeries:
-    """A `SeriesSource` that joins the `tails` of a series, given newest first, only when a graph asks for it."""
+    """A `SeriesSource` that lazily concatenates each series from its `tails`, which are given newest first."""
 
     def __init__(self, tails: dict[SeriesKey, list[SeriesTail]]) -> None:
         self._tails = tails
@@ -196,7 +196,7 @@ class RecordedSeries:
         return self._joined.keys()
 
     def get(self, key: SeriesKey, /) -> Samples | None:
-        """Return the samples of a series; None if it is unknown or damaged."""
+        """Return a series' samples, or None if it is unknown or corrupt."""
         if key in self._tails:
             with suppress(ValueError):
                 times_s, values, breaks_s, ends_s = arrays_of(self._tails.pop(key)[::-1])
@@ -205,7 +205,7 @@ class RecordedSeries:
 
 
 def read_message(reader: JournalReader, key: SeriesKey, at_ns: EpochNs) -> tuple[Observation, str] | None:
-    """Find the message behind a sample. Raises as the reader does.
+    """Find the recorded message that produced a sample. Propagates `JournalReader` errors.
 
     Args:
         reader: The journal or recording.
@@ -213,7 +213,8 @@ def read_message(reader: JournalReader, key: SeriesKey, at_ns: EpochNs) -> tuple
         at_ns: The time of the sample.
 
     Returns:
-        The message, and for an interval mean the calculation, otherwise "". None if the file lacks the message.
+        A (message, calculation) pair, or None if the message is not in the file. The calculation explains an interval
+        mean, and is "" for other series.
     """
     seq = reader.seq_at(at_ns + SAME_TIME_NS)
     last = reader.observation(seq)
@@ -229,14 +230,14 @@ def read_message(reader: JournalReader, key: SeriesKey, at_ns: EpochNs) -> tuple
 
 
 def message_of(state: ClusterState, key: SeriesKey, at_ns: EpochNs) -> Observation | None:
-    """Return the message that reported a sample; None if the state has no such message.
+    """Return the message that reported a sample, or None if it is not in the state.
 
     Args:
         state: The state at the time of the sample.
         key: The series of the sample.
         at_ns: The time of the sample. The message can be older, because a value is valid until the next message.
     """
-    # A message from the very time of the sample is preferred, and then the leader's.
+    # Prefer a message with the sample's exact time, then a message from the leader.
     by_rank: dict[tuple[bool, bool], Observation] = {}
     for observer in state.observers.values():
         message = _last_message(observer, TOPICS.get(key.kind))
@@ -247,7 +248,7 @@ def message_of(state: ClusterState, key: SeriesKey, at_ns: EpochNs) -> Observati
 
 
 def _last_message(observer: ObserverState, topic: Topic | None) -> Observation | None:
-    """Return the observer's last message of a topic; for None, the message with its measurements."""
+    """Return the observer's latest message for a topic, or its latest measurements if `topic` is None."""
     report = observer.report
     if topic is None:
         return report.measured

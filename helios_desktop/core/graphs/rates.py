@@ -1,4 +1,4 @@
-"""The rate of a counter: its growth in the last seconds by the sender's clock, taken as even between two messages."""
+"""Compute counter rates over a sliding window on the sender's clock, interpolating linearly between messages."""
 
 from typing import Final, NamedTuple
 
@@ -9,16 +9,17 @@ from helios_desktop.core.graphs.samples import SAME_TIME_S, Array, Samples, foll
 
 _WINDOW_S: Final = 5.0
 _MIN_WINDOW_S: Final = 4.5
-"""A shorter time would magnify the error of a timestamp. Two messages that are due 5 s apart must be enough."""
+"""Minimum window, since shorter ones amplify timestamp errors. Allows for two messages nominally 5 s apart."""
 
 
 class Rates(NamedTuple):
-    """The growth of a counter per second. There is none across a gap, or across a fall, which is a reset.
+    """Per-second rates of a counter. No rate is computed across a gap or a counter reset.
 
     Attributes:
-        sent: The rate at each message, which holds until the next message is overdue.
-        shown: `sent`, and the quiet times after that. These have the rate of the message that ends them, or else 0.
-        covered: Each rate as a state that holds in the interval before its message, and 0 after a last, overdue one.
+        sent: Rate at each message, valid until the next message is overdue.
+        shown: `sent` plus the idle periods that follow, which take the next message's rate, or 0 if there is none.
+        covered: Each rate applied to the interval before its message, and 0 after the last message if the next is
+            overdue.
     """
 
     sent: Samples
@@ -27,11 +28,11 @@ class Rates(NamedTuple):
 
 
 def counter_rates(counter: Sampled, delays: Sampled) -> Rates:
-    """Return the rates of a counter, at the times at which its messages arrived.
+    """Compute a counter's rate at each message's arrival time.
 
     Args:
-        counter: The totals.
-        delays: The "delay" series of its server. It is empty in the recordings of earlier versions.
+        counter: Cumulative counter values.
+        delays: The server's "delay" series, which is empty in recordings from earlier versions.
     """
     counter, sent_s = _with_sent_times(counter, delays)
     times_s = counter.times_s
@@ -54,7 +55,7 @@ def counter_rates(counter: Sampled, delays: Sampled) -> Rates:
     bases = np.where(windows_s < _WINDOW_S, totals[run_starts], np.interp(sent_s - _WINDOW_S, sent_s, totals))
     is_full = windows_s >= _MIN_WINDOW_S
     rates = np.maximum(0, totals - bases) / np.where(is_full, windows_s, _WINDOW_S)
-    # A counter of errors can begin with a short burst, which no later window would cover.
+    # An error counter may start with a short burst that no later window would cover.
     ends_burst = is_quiet & ~begins_run & (np.diff(sent_s, append=np.inf) > valid_s)
     rates[~(is_full | ends_burst)] = np.nan
 
@@ -69,13 +70,13 @@ def counter_rates(counter: Sampled, delays: Sampled) -> Rates:
 
 
 def _with_sent_times(counter: Sampled, delays: Sampled) -> tuple[Samples, Array]:
-    """Return the samples whose time by the sender's clock is known, and those times, which never fall."""
+    """Return the samples with a reliable send time, and those non-decreasing times on the sender's clock."""
     sent_s = counter.times_s
     if len(delays.times_s):
         last_changes = np.searchsorted(delays.times_s, sent_s + SAME_TIME_S, side="right") - 1
         sent_s = sent_s - delays.values[np.maximum(0, last_changes)]
 
-    # A later timestamp can prove that a message without a usable one was late.
+    # A later timestamp may reveal that a message without a usable timestamp was delayed.
     is_in_order = sent_s == np.minimum.accumulate(sent_s[::-1])[::-1]
     samples = Samples(counter.times_s[is_in_order], counter.values[is_in_order], counter.breaks_s, counter.ends_s)
     return samples, sent_s[is_in_order]
@@ -86,7 +87,7 @@ def _in_turns(first: Array, second: Array) -> Array:
 
 
 def _steps(starts_s: Array, ends_s: Array, values: Array) -> Samples:
-    """Return values that each hold from their start to their end. NaN is a gap."""
+    """Build a step series from values and their start and end times. NaN values become gaps."""
     is_known = ~np.isnan(values)
     starts_s = starts_s[is_known]
     ends_s = ends_s[is_known]

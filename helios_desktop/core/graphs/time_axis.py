@@ -1,4 +1,4 @@
-"""The axes of a graph: the visible times and values, their positions, and their labels."""
+"""Time and value axes for graphs: ranges, coordinate mapping and tick labels."""
 
 import math
 from collections.abc import Callable
@@ -25,7 +25,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_protocol.timestamps import NS, EpochNs
 
-"""The shortest visible range: messages have no finer times."""
 _STEPS_S: Final = (
     *(0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5),
     *(1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800),
@@ -33,7 +32,7 @@ _STEPS_S: Final = (
 _DAY_S: Final = 86_400
 _MAX_TICKS: Final = 200
 _MAX_EXACT_FLOAT: Final = 2.0**52
-"""Above this, a float cannot represent fractions."""
+"""Magnitude above which a float cannot represent fractions."""
 _MIN_VALUE: Final = 1e-200
 _LOG_FACTOR: Final = 20
 _MAX_DECADES: Final = 6
@@ -59,25 +58,25 @@ class TimeScale(NamedTuple):
         return self.until_ns - self.since_ns
 
     def x_of(self, at_ns: EpochNs) -> float:
-        """Return the position of `at_ns` in pixels from the left edge. It can be out of view."""
+        """Return the position of `at_ns` in pixels from the left edge. The result may be out of view."""
         return (at_ns - self.since_ns) / self.span_ns * self.width_px
 
     def clip(self, at_ns: EpochNs) -> float:
-        """Return the position of `at_ns` in pixels, limited to the range from 0 to `width_px`."""
+        """Return the position of `at_ns` in pixels, clamped to [0, `width_px`]."""
         return min(max(0.0, self.x_of(at_ns)), float(self.width_px))
 
     def at(self, x: float) -> EpochNs:
-        """Return the time at `x` pixels from the left edge, limited to the visible range."""
+        """Return the time at `x` pixels from the left edge, clamped to the visible range."""
         at_ns = self.since_ns + round(x / max(1, self.width_px) * self.span_ns)
         return min(max(at_ns, self.since_ns), self.until_ns)
 
 
 def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: float = 0) -> dict[float, str]:
-    """Return the labels of a time axis at round times. Midnight is labelled with its day.
+    """Return time axis labels at round times. Midnight is labelled with the date.
 
     Args:
         start_s: The start of the axis, in seconds since the epoch.
-        end_s: The end of the axis, which is included.
+        end_s: The inclusive end of the axis.
         room_s: The approximate minimum distance between two ticks.
         zone: The time zone, or `TimeStyle.RELATIVE` for distances from `now_s`.
         now_s: The origin of relative ticks; otherwise unused.
@@ -97,7 +96,7 @@ def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: f
         unit, unit_s = next(found for found in DURATION_UNITS if step_s % found[1] == 0)
         amounts = {at_s: round((at_s - now_s) / unit_s) for at_s in multiples(now_s)}
         return {at_s: "+" * (amount > 0) + with_unit(count_text(amount), unit) for at_s, amount in amounts.items()}
-    # Which times are round depends on the offset, and that changes with daylight saving time.
+    # Round times depend on the UTC offset, which changes with daylight saving time.
     offsets = {offset_s(int(at_s) * NS, zone) for at_s in (start_s, *multiples(0), end_s)}
     ticks = dict[float, str]()
     last_s = -math.inf
@@ -116,7 +115,7 @@ def axis_title(scale: TimeScale, style: TimeStyle, present_ns: EpochNs) -> str:
 
     Args:
         scale: The visible range.
-        style: The time format of the window.
+        style: The app's time display style.
         present_ns: The current time. The title names the day if the range is within one day that is not today.
     """
     zone = zone_label(style, scale.until_ns)
@@ -133,7 +132,7 @@ class AxisRange(NamedTuple):
         low: The value at the bottom.
         top: The value at the top.
         is_log: Whether the scale is logarithmic.
-        has_zero: Whether the bottom of a log scale stands for 0, and for all values that are too small for the scale.
+        has_zero: Whether the bottom of a log scale represents 0 and all values too small for the scale.
     """
 
     low: float
@@ -166,17 +165,17 @@ class AxisRange(NamedTuple):
         return float(self.shares(np.array([value]))[0])
 
     def value(self, share: float) -> float:
-        """Return the value at a height, which is 0 at the bottom and 1 at the top."""
+        """Return the value at a fraction of the axis height, from 0 at the bottom to 1 at the top."""
         if self.is_log:
             return float(self.low * (self.top / self.low) ** share)
         return self.low + share * (self.top - self.low)
 
     def ticks(self, text: Callable[[float], str], most: int = 3) -> list[tuple[float, str]]:
-        """Return height (0 at the bottom, 1 at the top) and label of each grid line, from the top down.
+        """Return the height (0 at the bottom, 1 at the top) and label of each grid line, from the top down.
 
         Args:
-            text: Formats a value. All labels use one of its units, which a linear scale names only at the top.
-            most: About how many powers of ten a log scale gets. A linear scale always has three lines.
+            text: Formats a value. All labels share one unit, which a linear scale shows only at the top.
+            most: Approximate number of ticks on a log scale. A linear scale always has three lines.
         """
         if self.is_log:
             decades = round(math.log10(self.top / self.low))
@@ -190,13 +189,13 @@ class AxisRange(NamedTuple):
                 ticks.append((power / decades, label))
             return ticks
 
-        # Above a floor, three digits in a larger unit would make all labels the same.
+        # If the axis does not start at zero, three digits in a larger unit could make all labels identical.
         factor, unit = _unit_of(text, 1 if self.low > 0 else self.top)
         return [(at, amount_text(self.value(at) * factor, unit if at == 1 else "")) for at in (1.0, 0.5, 0.0)]
 
 
 def _unit_of(text: Callable[[float], str], value: float) -> tuple[float, str]:
-    """Return the power of ten by which `text` multiplies this positive value, and the unit that it writes."""
+    """Return the scale factor (a power of ten) and unit that the formatter `text` uses for a positive value."""
     number, unit = split_unit(text(value))
     return 10.0 ** round(math.log10(float(plain_numbers(number).replace(" ", "")) / value)), unit
 
@@ -204,17 +203,17 @@ def _unit_of(text: Callable[[float], str], value: float) -> tuple[float, str]:
 def axis_range(
     values: Floats, usual: float, *, is_whole: bool, is_level: bool, is_log: bool | None = None
 ) -> AxisRange:
-    """Return a round range with room for all values.
+    """Choose an axis range with round limits that contains all the values.
 
-    A linear range begins at zero, so that a height can be read as an amount, or below zero for negative values.
+    A linear range starts at zero so that heights are proportional to values, unless some values are negative.
 
     Args:
         values: At least one value.
         usual: The median. The scale is logarithmic if the peak is over 20 times as high; 0 keeps it linear.
         is_whole: Whether the values are integers, so that the ticks should be too.
-        is_level: Whether only differences matter. The scale is then linear, and begins just below the lowest value if
+        is_level: Whether only differences matter. The scale is then linear, and starts just below the lowest value if
             that is far from zero.
-        is_log: The scale, whatever `usual` is; None to let the values decide. Negative values always get a linear one.
+        is_log: Force a log or linear scale, or None to choose automatically. Negative values force a linear scale.
     """
     lowest = float(values.min())
     highest = float(values.max())
@@ -228,10 +227,10 @@ def axis_range(
         is_log = 0 < usual * _LOG_FACTOR < highest and not is_level
     if is_log:
         top = math.ceil(math.log10(highest))
-        # The lowest bucket of a histogram gives values just below a power of ten. They get no decade of their own.
+        # A histogram's lowest bucket yields values just below a power of ten. Do not add a decade for them.
         low = math.floor(math.log10(1.02 * values[values > 0].min()))
         if lowest == 0:
-            low -= 1  # the bottom line stands for zero
+            low -= 1  # the bottom grid line represents zero
         low = min(low, top - 1)
         has_zero = lowest == 0 or low < top - _MAX_DECADES
         return AxisRange(10.0 ** max(low, top - _MAX_DECADES), 10.0**top, is_log=True, has_zero=has_zero)
