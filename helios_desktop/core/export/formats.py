@@ -150,7 +150,7 @@ class Format(StrEnum):
         markdown_header,
     )
     EVENTS = "events", "JSON Lines", ".jsonl", "one JSON object per row, with all details", _json_lines
-    JSON = "json", "JSON", ".json", "the objects of JSON Lines as one array", _json_lines
+    JSON = "json", "JSON", ".json", "like JSON Lines, but as a single array", _json_lines
     LOG = "log", "Log", ".log", "plain lines, as the Go client logs them", _per_row(log_line)
     FRAMES = (
         "frames",

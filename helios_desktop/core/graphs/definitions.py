@@ -59,9 +59,9 @@ _STATISTICS: Final = {
     _P50_AND_P99: "Median (faint) and 99th percentile of the last 100 RPCs",
     "p90": "90th percentile of the last 100 RPCs",
     "p50": "Median of the last 100 RPCs",
-    "avg": "Average of the RPCs",
-    "min": "Minimum of the RPCs",
-    "max": "Maximum of the RPCs",
+    "avg": "Average latency of RPCs",
+    "min": "Minimum latency of RPCs",
+    "max": "Maximum latency of RPCs",
 }
 METRIC: Final = "metric:"
 """Key prefix for custom metric graphs."""
@@ -396,7 +396,7 @@ def _latency_placeholder(state: ClusterState, *, is_mix: bool = False) -> str:
     if all(observer.node != leader for observer in servers):
         return f"No data: latency is measured by the leader. Add {leader}'s gateway to this connection."
     if is_mix:
-        return "No data: the mix is only kept while the gateway sends no values per kind. Choose a kind of RPC."
+        return "No data: combined latency is only recorded when per-RPC latency is unavailable. Choose a kind of RPC."
     return f"No latency yet: waiting for {leader}'s gateway to send it."
 
 
@@ -491,7 +491,7 @@ def _range_graph(rpc: str, keys: Collection[SeriesKey]) -> GraphDefinition:
         lines=partial(_range_lines, rpc),
         explanation=(
             f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover. "
-            "While they prove to be totals, the main line is the mean between two messages."
+            "If they turn out to be cumulative, the main line is the mean between two messages."
         ),
         caption=(
             "between two messages, computed from the server's totals"

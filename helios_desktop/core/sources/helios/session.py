@@ -402,7 +402,7 @@ class HeliosSession:
             if isinstance(request, LogIn) and cause is not Cause.NOT_FOUND:
                 _log.warning("%s: cannot log in (cause: %s) %s", self._name, cause, detail)
             else:
-                _log.debug("%s: got no token (cause: %s) %s", self._name, cause, detail)
+                _log.debug("%s: token request failed (cause: %s) %s", self._name, cause, detail)
             self._add_input(LoginFailed(request.number, error.failure))
         else:
             _log.info("%s: authentication succeeded", self._name)

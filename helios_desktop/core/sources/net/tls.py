@@ -80,7 +80,7 @@ class Tls:
             try:
                 context = self.load(protocol)
             except TrustError as error:
-                _log.warning("the earlier certificates stay in use: %s", error)
+                _log.warning("cannot reload certificates, keeping the previous ones: %s", error)
         self._contexts[protocol] = version, context
         return context
 
