@@ -68,7 +68,7 @@ def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
     except TimeParseError as error:
         raise click.UsageError(str(error)) from None
     if since_ns >= now_ns:
-        raise click.UsageError("--since is in the future: use a time like 10:30, or a time ago like 12h.")
+        raise click.UsageError("--since or --until is in the future: use a time like 10:30, or a time ago like 12h.")
     return max(0, since_ns)
 
 
