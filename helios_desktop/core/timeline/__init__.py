@@ -1,1 +1,1 @@
-"""The one timeline, from which the window, reports and exports take their rows."""
+"""GUI-independent event timeline, shared by the app, reports and exports."""

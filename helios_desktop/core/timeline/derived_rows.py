@@ -1,6 +1,7 @@
-"""The rows that do not follow from one event alone. They are few, and are kept in memory.
+"""Build timeline rows that span several events, such as faults, outages and gaps in the data.
 
-These are faults and outages, periods without data, the start, and the events that one of those may already say.
+This also covers the start row, and events that a derived row may make redundant. Derived rows are few enough to keep in
+memory.
 """
 
 from bisect import bisect_right
@@ -50,9 +51,9 @@ CONTEXT_TYPES: Final = frozenset(
     {"leader_change", "term_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
     | {"connection_failed", "monitor_suspended", "subscription", "latency_rise", "latency_rise_ended"}
 )
-"""The rows of these events are made here."""
+"""Event types whose rows are built by `DerivedRowBuilder`."""
 _SAME_TIME_NS: Final = 12 * NS
-"""Reports of the same moment can be this far apart: two status periods, and a little more."""
+"""Maximum skew between reports of the same occurrence: two status intervals plus a margin."""
 _TOGETHER_NS: Final = 2 * NS
 SHORTEST_GAP_NS: Final = 10 * NS
 _NO_END: Final = 2**62
@@ -72,7 +73,7 @@ class PeriodIndex:
             self._periods[name] = starts_ns, list(accumulate(ends_ns, max))
 
     def cover(self, name: str, period: RangeNs, late_ns: int = _SAME_TIME_NS) -> bool:
-        """Return whether a period of that name contains `period`, as far as reports can tell."""
+        """Return whether a range called `name` contains `period`, allowing for reporting delays."""
         starts_ns, ends_ns = self._periods.get(name, ((), ()))
         begun_count = bisect_right(starts_ns, period[0] + _SAME_TIME_NS)
         return begun_count > 0 and period[1] <= ends_ns[begun_count - 1] + late_ns
@@ -99,14 +100,14 @@ def _no_data(since_ns: int, until_ns: int | None, reason: str) -> Row:
 
 
 def note_row(note: Note) -> Row:
-    """Return the row of a note."""
+    """Convert a user's note to a timeline row."""
     subject = sanitize_line(note.text) or "Note"
     row = Row(key=f"note {note.id}", at_ns=note.at_ns, kind=RowKind.NOTES, type="note", subject=subject, note=note)
     return row if note.until_ns is None else _with_end(row, note.until_ns)
 
 
 class DerivedRowBuilder:
-    """Builds the timeline rows that depend on more than one event, such as incidents and periods without data.
+    """Builder for timeline rows that depend on more than one event, such as incidents and periods without data.
 
     Call `set_runs` if there are finished monitoring runs, then `add` for each event, and `rows` for the result.
 
@@ -114,7 +115,7 @@ class DerivedRowBuilder:
         is_recorded: Whether the oldest row says "Recording started." instead of "Monitoring started."
 
     Attributes:
-        first_ns: When the first observation was received. The caller sets it; while it is None, there is no start row.
+        first_ns: Time of the first observation, set by the caller. If None, the start row is omitted.
     """
 
     def __init__(self, *, is_recorded: bool) -> None:
@@ -123,32 +124,32 @@ class DerivedRowBuilder:
 
         self._events: dict[int, tuple[Row, Fact]] = {}
         self._reported_wins: dict[int, Row] = {}
-        # A node that is cut off raises its term for days, so these are kept out of the many passes over `_events`.
+        # Stored apart from `_events`, which is scanned often: a partitioned node may increment its term for days.
         self._new_terms: dict[int, tuple[Row, TermChange]] = {}
-        self._incidents: dict[tuple[str, int], tuple[int, list[Row]]] = {}  # with the number of the last event
+        self._incidents: dict[tuple[str, int], tuple[int, list[Row]]] = {}  # key -> (last event number, rows)
 
-        # These come from the finished runs.
+        # Data from finished runs.
         self._final_rows: dict[tuple[str, int], IncidentRow] = {}
         self._cut_rises: dict[LatencyRise, int] = {}
         self._blind_spans: dict[int, int] = {}
         self._run_ends_ns: list[EpochNs] = []
         self._missing: Sequence[MissingSpan] = ()
 
-        # The result of `_settle` is reused until its inputs change.
+        # Cached result of `_settle`, and its cache key.
         self._settled_rows: list[Row] = []
         self._settled_for: object = None
 
     @property
     def reported_wins(self) -> Mapping[int, Row]:
-        """The rows in which a node itself reported that it became leader, by the number of their event."""
+        """Rows for election wins reported by the winner itself, keyed by event number."""
         return self._reported_wins
 
     def add(self, number: int, event: Event) -> None:
-        """Remember an event about an incident, a won election or one of `CONTEXT_TYPES`. Others are ignored.
+        """Add an incident event, an election win or an event in `CONTEXT_TYPES`. Other events are ignored.
 
         Args:
-            number: The number of the event in the log; -1 for an incident from before the first event.
-            event: The event. Per incident, the event with the highest number counts.
+            number: The event number, or -1 for an incident that predates the first event.
+            event: The event to add. For each incident, only the highest-numbered event is used.
         """
         body = event.body
         if isinstance(body, Incident):
@@ -170,7 +171,7 @@ class DerivedRowBuilder:
         self._settled_for = None
 
     def set_runs(self, ends: Iterable[ClusterState], missing: Sequence[MissingSpan]) -> None:
-        """Replace what is known about the finished runs. Call it before adding their events.
+        """Set the finished monitoring runs. Must be called before their events are added.
 
         A run is one session of the monitor, from its start to its stop. A journal can contain several.
 
@@ -192,7 +193,7 @@ class DerivedRowBuilder:
         self._run_ends_ns.sort()
 
     def keep(self, is_kept: Callable[[int], bool]) -> None:
-        """Forget each event for whose number `is_kept` returns False."""
+        """Discard events for which `is_kept(number)` is false."""
         for by_number in (self._events, self._reported_wins, self._new_terms):
             for number in [number for number in by_number if not is_kept(number)]:
                 del by_number[number]
@@ -203,11 +204,11 @@ class DerivedRowBuilder:
             self._settled_for = None
 
     def rows(self, live: ClusterState | None, now_ns: EpochNs) -> list[Row]:
-        """Return the rows, in no order. Unless something has changed, only the ongoing rows are built again.
+        """Return all derived rows, unsorted. Rows are cached, except for the ongoing ones.
 
         Args:
-            live: The current state of a live cluster; None for a file.
-            now_ns: The current time, which ends the durations of the rows that still last.
+            live: The current state of a live cluster, or None for a recording.
+            now_ns: The current time, used to compute the duration of ongoing rows.
         """
         if live is None:
             incidents = []
@@ -229,7 +230,7 @@ class DerivedRowBuilder:
         return [_with_end(row, now_ns) if row.is_lasting else row for row in self._settled_rows] + ongoing_rows
 
     def _settle(self, live: ClusterState | None, ongoing_rows: Sequence[Row]) -> Iterator[Row]:
-        """Yield all rows except `ongoing_rows`, which are those of open incidents."""
+        """Yield all rows except `ongoing_rows`, which belong to open incidents."""
         open_keys = {incident.key for incident in live.open_incidents} if live else set()
         closed_rows: list[Row] = []
         for key, (_number, rows) in self._incidents.items():
@@ -241,7 +242,7 @@ class DerivedRowBuilder:
         faults = PeriodIndex((row.fault.node, _period(row)) for row in incident_rows if row.fault is not None)
         events = [self._events[number] for number in sorted(self._events)]
 
-        # Each of these takes the place of the event's row with that key, if there is one.
+        # A replacement overrides any event row with the same key.
         replacements = {row.key: row for row in chain(_subscriptions(events), self._start(events))}
         replacements |= {row.key: row for row in self._elections_without_winner(events)}
         for row, body in events:
@@ -250,7 +251,7 @@ class DerivedRowBuilder:
                 replacements[row.key] = replace(gap, key=row.key, type=row.type, event=row.event, observer=row.observer)
         replacements |= {row.key: row for row in self._disconnections(events, faults, is_live=live is not None)}
 
-        # If several rows would say that nothing was seen, the row that knows the reason stays.
+        # If several rows describe the same gap, keep the row that gives the reason.
         interruptions = [row for row in replacements.values() if row.duration_ns or row.is_lasting]
         gaps = list(self._unrecorded_rows())
         explanations = [*gaps, *interruptions, *filter(_leaves_nobody, incident_rows)]
@@ -288,7 +289,7 @@ class DerivedRowBuilder:
     def _redundancy_test(
         self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, silences: PeriodIndex
     ) -> Callable[[Row, Fact], bool]:
-        """Return the test of whether an event adds nothing to another row."""
+        """Return a predicate that tests whether an event is already covered by another row."""
         wins = PeriodIndex((f"{_name(row)} {row.term or 0}", _period(row)) for row in self._reported_wins.values())
         inferred_wins = [row for row, _body in events if row.is_election]
         repeated_keys = _repeated_wins([*self._reported_wins.values(), *inferred_wins])
@@ -301,7 +302,7 @@ class DerivedRowBuilder:
                 case LeaderChange(term=term):
                     is_reported = wins.cover(f"{node} {term or 0}", period) or wins.cover(f"{node} 0", period)
                     return is_reported or row.key in repeated_keys
-                case NodeRestarted():  # it is only noticed with the next uptime
+                case NodeRestarted():  # not detected until the next uptime report
                     return faults.cover(node, period, STABLE_NS) or crashes.cover(node, period)
                 case NodeReach():
                     return faults.cover(node, period) or silences.cover("", period, late_ns=0)
@@ -313,7 +314,7 @@ class DerivedRowBuilder:
         return is_redundant
 
     def _start(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
-        """Yield the oldest row, which also names the leader if one was reported at once."""
+        """Yield the start row, which also names the leader if one was reported right after the start."""
         if (at_ns := self.first_ns) is None:
             return
 
@@ -325,7 +326,10 @@ class DerivedRowBuilder:
         yield start
 
     def _elections_without_winner(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
-        """Return one row per series of new terms, unless it ends with a known leader. A follower may not name it."""
+        """Return one row for each series of term changes that ends without a known leader.
+
+        There may still have been a winner, since followers do not always report the leader.
+        """
         wins = [*self._reported_wins.values(), *(row for row, body in events if isinstance(body, LeaderChange))]
         won_terms = {row.term for row in wins}
         if None in won_terms:
@@ -350,9 +354,9 @@ class DerivedRowBuilder:
     def _disconnections(
         self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, *, is_live: bool
     ) -> Iterator[Row]:
-        """Yield one row for the connections that were lost together, unless faults of their nodes explain that."""
+        """Yield one row per group of simultaneous disconnections, skipping any that a node fault explains."""
         groups: list[list[Row]] = []
-        open_until_ns: dict[str, EpochNs] = {}  # further attempts belong to the same row
+        open_until_ns: dict[str, EpochNs] = {}  # retries belong to the same row
         back_ns = defaultdict[str, list[int]](list)
         for row, body in events:
             if isinstance(body, Gap) and body.cause == "disconnected":
@@ -378,7 +382,7 @@ class DerivedRowBuilder:
                 yield self._cut_off(_with_end(row, until_ns))
 
     def _cut_off(self, row: Row) -> Row:
-        """Mark the end of a period as unknown if it is only the end of a run."""
+        """Mark the row's end as unknown if it coincides with the end of a monitoring run."""
         return _without_end(row) if row.end_ns in self._run_ends_ns else row
 
 
@@ -387,7 +391,7 @@ def _name(row: Row) -> str:
 
 
 def _disconnection_row(group: Sequence[Row]) -> Row:
-    """Merge the rows of connections that were lost together."""
+    """Merge simultaneous disconnections into one row."""
     first = group[0]
     verb = "could not connect" if first.type == "connection_failed" else "lost its connection"
     names = members_text(sorted_names({_name(row) for row in group}))
@@ -401,12 +405,12 @@ def _disconnection_row(group: Sequence[Row]) -> Row:
 
 
 def _election_row(attempts: Sequence[tuple[Row, TermChange]]) -> Row:
-    """Merge the rows of new terms that followed each other."""
+    """Merge consecutive term changes into one row."""
     first, first_change = attempts[0]
     last, last_change = attempts[-1]
     term = last_change.new_term
 
-    # After a gap, `first.rest` says that the time is uncertain, and then so is the length.
+    # After a gap, `first.rest` notes that the time is uncertain, so the duration is uncertain too.
     when = first.rest
     if not when and last.at_ns - first.at_ns >= NS:
         when = f"over {length_text(first.at_ns, last.at_ns)}"
@@ -416,29 +420,29 @@ def _election_row(attempts: Sequence[tuple[Row, TermChange]]) -> Row:
 
 
 def _repeated_wins(wins: Iterable[Row]) -> set[str]:
-    """Return the keys of the wins that name the node and the term of the win before, however much later.
+    """Return the keys of election wins with the same node and term as the preceding win, regardless of time.
 
-    Only neighbours are compared, because terms begin again in a cluster that has lost its data.
+    Only consecutive wins are compared, because terms restart when a cluster loses its data.
     """
     pairs = pairwise(sorted(wins, key=attrgetter("position")))
     return {row.key for before, row in pairs if before.nodes == row.nodes and before.term in (None, row.term)}
 
 
 def _next_time(times_ns: Sequence[int], at_ns: int) -> int:
-    """Return the first of the sorted times from `at_ns` on."""
+    """Return the first entry of sorted `times_ns` at or after `at_ns`, or `_NO_END` if there is none."""
     place = bisect_right(times_ns, at_ns - 1)
     return times_ns[place] if place < len(times_ns) else _NO_END
 
 
 def _leaves_nobody(row: Row) -> bool:
-    """Return whether the row says that no member ran, so that there could be no data."""
+    """Return whether the row shows that all members were down, which explains a lack of data."""
     if row.fault is None or row.incident is None or row.incident.votes is None:
         return False
     return row.fault.is_proved_stop and not row.incident.votes.left
 
 
 def _lasting_rises(state: ClusterState | None) -> dict[LatencyRise, int]:
-    """Return the rises that last, each with the time of its last value."""
+    """Map each ongoing latency spike to the time of its latest sample."""
     if state is None:
         return {}
     levels = (level for observer in state.observers.values() for level in observer.latency_levels.values())
@@ -451,7 +455,7 @@ def _latency_rises(
     cut_ns: Mapping[LatencyRise, int],
     faults: PeriodIndex,
 ) -> Iterator[tuple[str, Row]]:
-    """Yield (key of the replaced row, new row) per rise. It replaces the row of the message with the peak."""
+    """Yield `(replaced key, new row)` for each latency spike. The new row replaces the peak event's row."""
     peaks: dict[object, Row] = {}
     latest: dict[object, LatencyRise] = {}
     for row, body in events:
@@ -464,7 +468,7 @@ def _latency_rises(
     for name, peak in peaks.items():
         rise = latest[name]
         until_ns = rise.until_ns or cut_ns.get(rise, peak.at_ns)
-        # A fault of either end or of the whole cluster says more, and the median stays high for a while after it.
+        # Skip spikes explained by a fault in either node or the whole cluster. The median takes a while to recover.
         suspects = (rise.node_id, rise.peer, "") if rise.peer else ()
         if any(faults.cover(node, (rise.since_ns, until_ns), STABLE_NS) for node in suspects):
             continue
@@ -478,7 +482,7 @@ def _latency_rises(
 
 
 def _subscriptions(events: Iterable[tuple[Row, Fact]]) -> Iterator[Row]:
-    """Yield one row for the subscriptions that the user turned off or on together."""
+    """Yield one row for each set of subscriptions that the user toggled at the same time."""
     switches: dict[tuple[str, int], tuple[Row, list[str]]] = {}
     for row, body in events:
         if row.type == "subscription" and isinstance(body, Gap) and body.topic is not None:

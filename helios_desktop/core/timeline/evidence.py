@@ -1,4 +1,4 @@
-"""Selects and words the observations that support the diagnosis of an incident."""
+"""Select and format the evidence for an incident's diagnosis."""
 
 from typing import Final, NamedTuple
 
@@ -21,7 +21,7 @@ from helios_protocol.sorting import sorted_names
 MAX_EVIDENCE: Final = 4
 
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
-"""As evidence, these rank after the clues of the main cause (0) and those of other causes (1)."""
+"""Sort ranks of generic clues, which follow clues for the main cause (0) and for other causes (1)."""
 
 
 class EvidenceLine(NamedTuple):
@@ -30,8 +30,8 @@ class EvidenceLine(NamedTuple):
     Attributes:
         what: The time and the first sentence.
         more: Further sentences, or "".
-        source: Where `message` comes from, such as "message of node1"; "" without a message.
-        message: The raw message; None if the evidence is that messages are missing.
+        source: The origin of `message`, such as "message of node1". Empty if there is no message.
+        message: The raw message, or None if the evidence is that messages are missing.
     """
 
     what: str
@@ -41,7 +41,7 @@ class EvidenceLine(NamedTuple):
 
 
 class _Candidate(NamedTuple):
-    """A line that may be shown. Its `addition` names further members, so it stays even if another line has the same."""
+    """A candidate evidence line. `addition` lists other affected members and is exempt from deduplication."""
 
     at_ns: int
     line: EvidenceLine
@@ -60,7 +60,7 @@ def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Ev
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
         addition = ""
         if names := sorted_names({clue.node for clue in others} - {first.node, ""}):
-            # The time of a report says little about that of the event: the monitor may have reconnected late.
+            # A report may arrive long after the event, since the monitor may have reconnected late.
             is_together = all(abs(_seen_ns(clue) - at_ns) < TOGETHER_NS for clue in others)
             when = "" if is_together else f", as seen by {time_text(max(map(_seen_ns, others)), zone)}"
             addition = f"The same applies to {members_text(names)}{when}."
@@ -85,7 +85,7 @@ def _seen_ns(clue: Clue) -> int:
 
 
 def _relevant_clues(incident: Incident) -> list[Clue]:
-    """Return the clues to show, the most relevant first. Those of other effects are left out: the impact has them."""
+    """Return the clues to show, most relevant first. Other effects are left to the impact section."""
     causes = {fault.cause for fault in incident.faults}
     symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
     kinds = {(clue.kind, clue.node) for clue in incident.clues}
@@ -98,7 +98,7 @@ def _relevant_clues(incident: Incident) -> list[Clue]:
         if clue.kind == ELECTED_CLUE:
             return True
         if incident.nodes and clue.node not in ("", *incident.nodes):
-            return False  # about a member that was suspected for a moment
+            return False  # this member was only briefly suspected
 
         rule = RULES.get(clue.cause)
         if rule is not None and rule.shows_outage:

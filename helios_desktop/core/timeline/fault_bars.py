@@ -1,4 +1,4 @@
-"""The faults in lanes and graphs. They are made of the timeline's rows, and so cannot contradict them."""
+"""Fault bars for node lanes and graphs, derived from timeline rows to keep the views consistent."""
 
 import math
 from collections.abc import Iterable
@@ -16,13 +16,13 @@ from helios_protocol.timestamps import NS, EpochNs
 
 
 class FaultBar(NamedTuple):
-    """A fault or an outage, which begins and ends as its row does.
+    """A bar that spans the duration of a fault or outage row.
 
     Attributes:
-        until_ns: The end; None while it lasts.
-        nodes: The nodes that have the fault; empty for the whole cluster.
-        word: What is wrong, such as `probably down`.
-        is_critical: A member was lost, or writes were stopped.
+        until_ns: The end time, or None if ongoing.
+        nodes: The affected nodes. Empty for a cluster-wide fault.
+        word: A short label, such as `probably down`.
+        is_critical: Whether a member was lost or writes stopped.
     """
 
     since_ns: EpochNs
@@ -33,18 +33,18 @@ class FaultBar(NamedTuple):
     row: Row
 
     def overlaps(self, since_ns: EpochNs, until_ns: EpochNs) -> bool:
-        """Return whether any part of the bar is in a time range, including both ends."""
+        """Return whether the bar overlaps the given time range (inclusive)."""
         return self.since_ns <= until_ns and (self.until_ns is None or self.until_ns >= since_ns)
 
 
 def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
-    """Return the bars for `Timeline.periods`, oldest first. A standing condition has none."""
+    """Return the fault bars for `Timeline.periods`, oldest first, excluding long-running conditions."""
     rows = sorted(filter(has_bar, periods), key=attrgetter("at_ns"))
     return [_bar(row, _word(row), is_critical=_is_critical(row)) for row in rows]
 
 
 def rise_bars(periods: Iterable[Row]) -> list[FaultBar]:
-    """Return a bar per rise in latency. A rise is no fault, so it is only a band on the graphs, and has no word."""
+    """Return one bar per latency spike. Spikes are not faults, so they appear only as unlabelled bands on graphs."""
     return [_bar(row, "", is_critical=False) for row in periods if row.type == "latency_rise"]
 
 
@@ -60,19 +60,22 @@ def _bar(row: Row, word: str, *, is_critical: bool) -> FaultBar:
 
 
 def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:
-    """Return the row of the fault or outage whose bar covers a time. Of several, return the one that began last."""
+    """Return the most recently started fault or outage row whose bar covers `at_ns`, if any."""
     covering = (row for row in periods if row.covers(at_ns) and has_bar(row))
     return max(covering, key=attrgetter("at_ns"), default=None)
 
 
 def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
-    """Return start and end of each fault and each rise in latency, in epoch seconds. *Usually* leaves them out."""
+    """Return the time ranges of faults and latency spikes, in epoch seconds.
+
+    These ranges are excluded from the baseline shown as *Usually*.
+    """
     rows = (row for row in periods if row.type == "latency_rise" or has_bar(row))
     return sorted((row.at_ns / NS, math.inf if row.is_lasting else row.until_ns / NS) for row in rows)
 
 
 def has_bar(row: Row) -> bool:
-    """Return whether a row is an outage, or a fault other than a standing condition."""
+    """Return whether a row is an outage, or a fault other than a long-running condition."""
     rule = None if row.fault is None else RULES.get(row.fault.cause)
     return is_trouble(row) and (rule is None or rule.incident_topic == HEALTH)
 

@@ -1,4 +1,4 @@
-"""The rows of an incident: one for each fault, and one for each outage."""
+"""Convert an incident's faults and outages to timeline rows."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -39,7 +39,7 @@ def rows_of_incident(record: IncidentRow) -> Iterator[Row]:
 
 
 def _fault_remarks(fault: Fault, incident: Incident, writes: str) -> str:
-    """Return the sentences that follow the subject of a fault's row, or ""."""
+    """Return the text that follows the subject of a fault row. May be empty."""
     is_cut_off = fault.until_ns is not None and not fault.is_end_seen and _has_end(fault)
     if is_cut_off:
         remarks = END_UNKNOWN
@@ -108,14 +108,14 @@ def _is_loss(fault: Fault, incident: Incident, until_ns: int) -> bool:
     if not fault.node or (fault.cause in RULES and RULES[fault.cause].scope is not Scope.CAUSE):
         return False
     if fault.cause in {"stopped", "frozen"}:
-        return True  # these are also proved afterwards
+        return True  # these causes can also be confirmed retrospectively
 
     spans = (span for span in incident.spans if span.node == fault.node and span.cause == fault.cause)
     return any(span.is_lost and span.since_ns <= until_ns and fault.since_ns <= span.until_ns for span in spans)
 
 
 def end_sentence(row: Row, zone: Zone) -> str:
-    """Return when a fault or an outage was over, such as `Back at 10:12:26.`; "" for other rows, or without an end."""
+    """Format the end time of a fault or outage, such as `Back at 10:12:26.`, or return "" if not applicable."""
     words = end_words(row)
     if row.end_ns is None or not words:
         return ""
@@ -123,7 +123,7 @@ def end_sentence(row: Row, zone: Zone) -> str:
 
 
 def end_words(row: Row) -> str:
-    """Return `end_sentence` without its time, such as `Back at`."""
+    """Return the label that precedes the time in `end_sentence`, such as `Back at`."""
     if row.end_ns is None:
         return ""
     if row.type == "outage":
@@ -137,7 +137,7 @@ def end_words(row: Row) -> str:
 
 
 def _fault_kind(fault: Fault, incident: Incident) -> RowKind:
-    """A fault that only repeats another row is a step. If it looks planned or did no harm, its kind is `OTHER`."""
+    """Classify a fault as `STEPS` if it duplicates another row, `OTHER` if planned or harmless, or else `FAULTS`."""
     if fault.cause == "leader_change" or (fault.cause == "membership_change" and fault.severity < Severity.WARNING):
         return RowKind.STEPS
     is_repeat = _is_effect(fault) and not RULES[fault.cause].has_duration
@@ -152,7 +152,10 @@ def _has_end(fault: Fault) -> bool:
 
 
 def _can_explain(fault: Fault) -> bool:
-    """A note about a moment, such as a change of the members, lingers for a while without doing harm."""
+    """Return whether a fault could be the cause of an outage.
+
+    Notices about one-off events, such as a membership change, stay open for a while but are harmless.
+    """
     return fault.cause in RULES and (fault.severity >= Severity.WARNING or _has_end(fault))
 
 
@@ -172,7 +175,7 @@ def _outage_row(key: str, outage: Outage, incident_row: IncidentRow, faults: Seq
     concurrent_faults = [fault for fault in faults if _is_during(fault, outage)]
     causes = [fault for fault in concurrent_faults if not _is_effect(fault)]
     if all(fault.is_begin_seen and fault.since_ns > outage.began_ns.latest + JOIN_NS for fault in causes):
-        causes = list(filter(_is_effect, concurrent_faults))  # what came later did not cause it
+        causes = list(filter(_is_effect, concurrent_faults))  # faults that started later cannot be the cause
     subject, rest = _outage_sentence(outage, incident_row.incident, causes, is_lasting=is_lasting)
 
     if outage.is_harmful:
@@ -206,7 +209,7 @@ def _outage_row(key: str, outage: Outage, incident_row: IncidentRow, faults: Seq
 def _outage_sentence(
     outage: Outage, incident: Incident, causes: Sequence[Fault], *, is_lasting: bool
 ) -> tuple[str, str]:
-    """Return what happened to writes, and why."""
+    """Return the `(subject, rest)` text of an outage row, describing the effect on writes and its cause."""
     what = _effect(outage, is_lasting=is_lasting)
     nodes = nodes_of(causes)
     phrases = [phrase(part, is_present=is_lasting) for part in parts_by_cause(causes)]
@@ -222,7 +225,7 @@ def _outage_sentence(
         return f"{capitalized(what)}:", reason
 
     if what in why.lower():
-        return why, ""  # it already names the effect, as “Writes are refused (full database).” does
+        return why, ""  # already includes the effect, e.g. “Writes are refused (full database).”
     if nodes and _has_failed_elections(outage, incident):
         # The known faults leave a quorum, so they are not the whole explanation.
         why += f" No candidate {'gets' if is_lasting else 'got'} the votes of a majority."
@@ -236,7 +239,7 @@ def _has_failed_elections(outage: Outage, incident: Incident) -> bool:
 
 
 def missing_voters(outage: Outage, incident: Incident, nodes: Sequence[str]) -> Sequence[str]:
-    """Return the lost members among the `nodes` of an outage's row; none unless the quorum was lost with them."""
+    """Return the lost members among `nodes` if losing them broke the quorum, or else an empty sequence."""
     votes = incident.votes
     if not outage.is_harmful or votes is None:
         return ()

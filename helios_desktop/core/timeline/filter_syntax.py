@@ -1,6 +1,6 @@
-"""Parses, formats and completes the text of the timeline's filter.
+"""Parse, format and autocomplete timeline filter expressions.
 
-An example: `node:node3 type:leader_change -source:node1 election -snapshot`.
+Example: `node:node3 type:leader_change -source:node1 election -snapshot`.
 """
 
 import re
@@ -38,17 +38,17 @@ _PLAIN: Final = re.compile(r'[^\s,"]+')
 
 
 class FilterTextError(ValueError):
-    """A value is unknown or invalid. The message is a sentence for the user."""
+    """Raised for an invalid filter expression. The message is suitable for display."""
 
 
 def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> EventFilter:
-    """Parse the text of the timeline's filter.
+    """Parse a timeline filter expression.
 
     Args:
         text: Terms separated by spaces: `key:a,b` with one of `KEYS`, words, phrases in quotes, and a
             `/regular expression/`. A leading `-` excludes a word, a phrase or the named values. "" selects everything.
-        data_ns: The start and the end of all data, which give times such as `10:30` and `30m` their meaning.
-        zone: The zone of times without an offset.
+        data_ns: The time range of the data, used to resolve times such as `10:30` and `30m`.
+        zone: The time zone for times without an offset.
 
     Raises:
         FilterTextError: A severity, a topic or a time is invalid, an operator is unsupported, or there are two
@@ -104,9 +104,10 @@ def parse_filter(text: str, data_ns: RangeNs = (0, 0), zone: Zone = UTC) -> Even
 
 
 def filter_text(event_filter: EventFilter, zone: Zone = UTC) -> str:
-    """Return the text that `parse_filter` reads as this filter in `zone`, "" if it selects everything.
+    """Format a filter as an expression. This is the inverse of `parse_filter` for the same `zone`.
 
-    An empty set of types, severities, nodes or gateways, which selects nothing, cannot be written.
+    A filter that matches everything yields "". An empty set of types, severities, nodes or gateways, which matches
+    nothing, cannot be represented.
     """
     parts = [
         *_name_terms("node", event_filter.nodes, event_filter.hidden_nodes),
@@ -130,10 +131,10 @@ def filter_text(event_filter: EventFilter, zone: Zone = UTC) -> str:
 
 
 def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]:
-    """Complete the last word of a filter text with a key, or after the colon with a value.
+    """Return completions for the key or value at the end of a filter expression.
 
     Args:
-        text: What the user has typed so far.
+        text: The expression typed so far.
         values: The possible values by key, such as `{"node": ["node1"]}`. Types, severities and topics are built in.
 
     Returns:
@@ -144,7 +145,7 @@ def completions(text: str, values: Mapping[str, Iterable[str]]) -> Sequence[str]
     word = last.removeprefix("-")
     key, colon, typed = word.partition(":")
     if not colon:
-        # One letter is more often a unit, as in “2 s”, than the beginning of a key.
+        # A single letter is more likely to be a unit, as in “2 s”, than the start of a key.
         if len(word) < 2:
             return []
         return [f"{before}{space}{sign}{name}:" for name in KEYS if name.startswith(word)]
@@ -203,7 +204,7 @@ def _unquoted(value: str) -> str:
 
 
 def _as_phrase(text: str) -> str:
-    """Join words into one search word, whose tokens must follow each other."""
+    """Join words with hyphens so that they match as a phrase."""
     return "-".join(text.split())
 
 
@@ -225,7 +226,7 @@ def _parse_severity(name: str) -> Severity:
 
 
 def _parse_name(key: str, prefix: str, names: Collection[str]) -> str:
-    """Return the first of `names`, the values of a key, that begins with `prefix`."""
+    """Return the first of `names` that starts with `prefix`. `key` is only used in the error message."""
     for name in names:
         if name.startswith(prefix.lower()):
             return name

@@ -1,4 +1,7 @@
-"""Groups repeated rows and names the days, for window, report and Markdown. The other exports keep every row."""
+"""Collapse repeated timeline rows into groups, and add day headings.
+
+Used by the GUI, reports and the Markdown export. Other export formats list every row.
+"""
 
 from bisect import bisect_left, insort
 from collections.abc import Iterable, Sequence
@@ -19,20 +22,20 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 REPEAT_NS: Final = 300 * NS
-"""After a longer pause, the same error no longer counts as a repeat."""
+"""Maximum interval between identical errors in the same group."""
 ELECTION_PAUSE_NS: Final = 30 * NS
-"""Changes of role in one election are at most this far apart: several times the usual election timeouts."""
+"""Maximum interval between role changes in the same election: several times a typical election timeout."""
 _MAX_UNBUNDLED: Final = 100_000
-"""This is enough for more than a day with an error every second. A shorter time range shows the rest."""
+"""Row limit for expanding bundles, enough for a day of one error per second. Zooming in reveals the rest."""
 LANDMARKS: Final = frozenset({RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP})
 
 
 class RowGroup(NamedTuple):
-    """One line of a list.
+    """One or more timeline rows displayed as a single line.
 
     Attributes:
-        row: What the line shows. It has the time and the event of the group's first row, or of the won election.
-        rows: The rows that it stands for, newest first. There is only one if nothing repeats.
+        row: The summary row. Its time and event come from the election win, if any, or else from the first row.
+        rows: The grouped rows, newest first.
     """
 
     row: Row
@@ -40,12 +43,12 @@ class RowGroup(NamedTuple):
 
     @property
     def table_row(self) -> Row:
-        """`row` for a table that has a column for the end, and so needs no sentence about it."""
+        """Variant of `row` without the end time in its text, for tables that have an end column."""
         return self.rows[0] if len(self.rows) == 1 else self.row
 
 
 def unbundled(rows: Iterable[Row]) -> list[Row]:
-    """Return all rows that the `RowGroup.rows` stand for, newest first. Beyond `_MAX_UNBUNDLED`, bundles stay."""
+    """Expand the bundles in `RowGroup.rows`, newest first. Expansion stops after `_MAX_UNBUNDLED` rows."""
     found: list[Row] = []
     for row in rows:
         found += list(row.unbundled())[::-1] if len(found) < _MAX_UNBUNDLED else [row]
@@ -55,16 +58,16 @@ def unbundled(rows: Iterable[Row]) -> list[Row]:
 def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -> list[RowGroup]:
     """Group repeated timeline rows for display.
 
-    The same error of the same node joins its first row, whatever lies between, and so do the messages of one node and
-    type that were not understood. Changes of role and “writes may have paused” join their election.
-    Snapshots share a row until a fault, an outage, an election or a change of membership. Other events only join a
-    neighbour with the same text.
+    Identical errors from a node are grouped even if other rows lie between them, as are unrecognized messages with the
+    same node and type. Role changes and “writes may have paused” rows are grouped with their election. Snapshots are
+    grouped until the next fault, outage, election or membership change. Other events are grouped only if they are
+    adjacent and have the same text.
 
     Args:
         rows: Timeline rows in any order.
-        zone: The time zone for the times in the texts, and for midnight. A group never spans two days.
-        has_older: There are rows before these, so a count of the oldest neighbours says “at least”. For exact
-            counts of the other groups, include `Timeline.rest_of_groups`.
+        zone: The time zone for formatting and for day boundaries. A group never spans two days.
+        has_older: Whether older rows exist. If so, counts of the oldest adjacent repeats are prefixed with “at least”.
+            Include `Timeline.rest_of_groups` in `rows` to get exact counts for the other groups.
 
     Returns:
         The groups, newest first. Every row is in exactly one group.
@@ -81,7 +84,7 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
 
 
 def most_important(groups: Iterable[RowGroup], limit: int) -> list[RowGroup]:
-    """Return at most `limit` groups, oldest first. Outages stay first, then new leaders, then faults."""
+    """Return the `limit` most important groups, oldest first. Outages rank highest, then elections, then faults."""
 
     def importance(group: RowGroup) -> tuple[bool, bool, bool, Severity]:
         row = group.row
@@ -119,7 +122,7 @@ def _groups(rows: Iterable[Row]) -> list[list[Row]]:
 
 
 def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
-    """Move each row that only says that writes may have paused into the election of that time, if one is listed."""
+    """Merge each “writes may have paused” row into the group of the concurrent election, if any."""
     wins = [(row.at_ns, group) for group in groups for row in group if row.is_election]
     for group in [group for group in groups if group[0].type == "pause"]:
         outage = group[0].outage
@@ -135,7 +138,7 @@ def _with_pauses(groups: list[list[Row]]) -> list[list[Row]]:
 
 
 def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) -> bool:
-    """Return whether a row joins the group that ends with `last`. `winner` has ended the latest election, if any."""
+    """Return whether `row` belongs to the group ending in `last`. `winner` is the latest election's win, if any."""
     if row.is_unread or row.kind is RowKind.SNAPSHOTS:
         return True
     pause_ns = row.at_ns - last.at_ns
@@ -157,14 +160,14 @@ def _concludes_election(row: Row, winner: Row) -> bool:
 
 
 def _with_end(row: Row, zone: Zone) -> Row:
-    """Add when it was over, right after its first sentence: a long text is cut from its end."""
+    """Insert the end time after the row's first sentence, where it is unlikely to be truncated."""
     if not (end := end_sentence(row, zone)):
         return row
     return replace(row, rest=f"{row.rest} {end}" if row.subject.endswith(":") else f"{end} {row.rest}".rstrip())
 
 
 def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
-    # A change of role says more about its election than the rise of the term does.
+    # Role changes describe an election better than term changes do.
     rows_without_terms = [row for row in rows if row.type != "term_change"]
     rows = rows_without_terms or rows
     first = rows[0]
@@ -183,24 +186,24 @@ def _summary(rows: Sequence[Row], zone: Zone, whole_from_ns: int) -> Row:
         paused = max(pauses, key=attrgetter("weight")).sentence
         return replace(row, rest=f"{row.rest}. {paused}" if row.rest else paused)
     if row.kind is RowKind.ELECTIONS:
-        # Without a winner, the last change says how things stand.
+        # Without a winner, the last change reflects the outcome.
         decisive = main if main.is_election else rows[-1]
         others = count_text(len(rows) - 1, "other change")
         return replace(row, subject=decisive.subject, rest=f"{decisive.rest} (and {others} of role)".lstrip())
 
     is_cut = first.at_ns < whole_from_ns and not (row.kind is RowKind.ERRORS or row.is_unread)
     times = ("at least " if is_cut else "") + count_text(sum(inner.count for inner in rows), "time")
-    if row.subject.endswith(":"):  # a long error is cut from its end, so the count comes first
+    if row.subject.endswith(":"):  # put the count first, since long errors are truncated
         return replace(row, subject=f"{row.subject[:-1]} {times}:", rest=f"{row.rest} ({until})")
     return replace(row, rest=f"{row.rest} ({times} {until})".lstrip())
 
 
 def day_heading(row: Row, above: Row | None, zone: Zone) -> str:
-    """Return the heading above a row, such as `29 Dec`; "" if the row above is of the same day.
+    """Return the day heading for a row, such as `29 Dec`, or "" if the row above has the same date.
 
     Args:
-        row: The row that may begin a day.
-        above: The row above it in the list; None for the top row, which always has a heading.
+        row: The row that may start a day.
+        above: The preceding row in the list, or None for the top row, which always has a heading.
         zone: The time zone that defines midnight.
     """
     if above is not None and date_text(above.at_ns, zone) == date_text(row.at_ns, zone):

@@ -1,7 +1,7 @@
-"""The cluster at a past time, as the timeline's rows tell it.
+"""Derive the cluster's health at a past time from the timeline.
 
-A rule needs seconds to find a fault, and to find that it is over. So the health that was recorded for a time can
-contradict the rows, which have the true beginning and end. Here the rows decide, and nothing is judged again.
+Rules take several seconds to detect a fault or a recovery, so the recorded health status can contradict the timeline
+rows, which have the actual start and end times. The rows take precedence here; faults are not diagnosed again.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -40,7 +40,7 @@ UNSEEN_TYPES: Final = frozenset({"no_data", "monitor_suspended"})
 DISCONNECTED_TYPES: Final = frozenset({"connection_lost", "connection_failed"})
 _RISE: Final = "latency_rise"
 _SUMMED_UP_NS: Final = 15 * NS
-"""A server's percentiles cover its last requests, and so stay high for about this long."""
+"""Approximate time for a server's latency percentiles, which cover recent requests, to recover after a fault."""
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 _WRITES: Final = {
     Writes.WORKING: "Writes worked.",
@@ -51,12 +51,12 @@ _WRITES: Final = {
 
 
 class HistoricalHealth(NamedTuple):
-    """What is known afterwards about one time.
+    """Cluster health at a past time, derived from the timeline.
 
     Attributes:
-        health: The cluster and its members, in the past tense.
-        duration: How long what the headline names lasted in all, such as `for 33 s`; or "".
-        incident: The incident of the headline, if any.
+        health: The health of the cluster and its members, with messages in the past tense.
+        duration: The total duration of the problem in the headline, such as `for 33 s`. May be empty.
+        incident: The incident that the headline refers to, if any.
     """
 
     health: ClusterHealth
@@ -67,13 +67,13 @@ class HistoricalHealth(NamedTuple):
 def historical_health(
     state: ClusterState, at_ns: EpochNs, periods: Sequence[Row], latest: ClusterState
 ) -> HistoricalHealth:
-    """Return how the cluster was at a time.
+    """Return the cluster's health at a past time.
 
     Args:
-        state: The recorded state at that time. It supplies roles and writes, as far as no row says otherwise.
-        at_ns: The time.
+        state: The recorded state at `at_ns`. Supplies roles and write status unless a row contradicts it.
+        at_ns: The time to evaluate.
         periods: The result of `Timeline.periods`.
-        latest: The newest state. As far back as it remembers, it knows when each leader was last seen.
+        latest: The newest state, whose bounded leader history tells when each leader was last seen.
     """
     recorded = assess(state, at_ns)
     rows = [row for row in periods if row.covers(at_ns)]
@@ -123,7 +123,7 @@ def historical_health(
 
 
 def is_trouble(row: Row) -> bool:
-    """Return whether a row is a fault or an outage. A planned restart is, but not an election that went well."""
+    """Return whether a row is a fault or an outage. Planned restarts count, but normal elections do not."""
     return row.incident is not None and row.severity >= Severity.WARNING
 
 
@@ -136,7 +136,7 @@ def _importance(row: Row) -> tuple[bool, Severity, bool, int]:
 
 
 def _may_be_outage_at(row: Row, at_ns: int) -> bool:
-    """Return whether the row is an outage that covers a time, if its uncertain beginning and end are included."""
+    """Return whether the row is an outage that may cover `at_ns`, given its uncertain start and end times."""
     if row.outage is None:
         return False
     return row.covers(at_ns) or row.outage.began_ns.earliest <= at_ns < (row.outage.ended_ns or row.until_ns)
@@ -152,7 +152,7 @@ def fault_phrases(faults: Sequence[Fault]) -> Iterator[str]:
         nodes = nodes_of(part)
         first = part[0]
         if first.cause in RULES:
-            # How a fault ended, and its figures, are left to its row.
+            # Omit the end reason and the measurements, which the fault's row already shows.
             text = phrase([replace(fault, ending=None) for fault in part])
         else:
             text = f"{', '.join(nodes) or 'the cluster'}: {first.cause_text}"
@@ -203,7 +203,7 @@ def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
 
 
 def _with_leader(health: ClusterHealth, row: Row | None, at_ns: int, latest: ClusterState) -> ClusterHealth:
-    """Remove the recorded leader if it had already gone. The monitor still believed in it for a while."""
+    """Clear the recorded leader if it was already gone at `at_ns` but the monitor had not yet noticed."""
     outage = None if row is None else row.outage
     is_leaderless = outage is not None and outage.is_leaderless and not outage.had_leader
     leadership = leadership_at(latest, at_ns)
@@ -247,7 +247,7 @@ def _consequence(health: ClusterHealth, tolerance: int | None) -> str:
 
 
 def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: bool) -> ClusterHealth:
-    """Set level and headline for a time without faults. It only counts as healthy if its reports show that."""
+    """Set the level and headline for a time without faults. A healthy status requires positive evidence."""
     is_whole = all(member.reachability is Reachability.REACHABLE for member in health.members.values())
     is_working = health.writes in (Writes.WORKING, Writes.IDLE)
     if is_whole and is_working and health.level is not Health.UNKNOWN:
@@ -259,17 +259,17 @@ def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: b
 
 
 def _lingering(periods: Sequence[Row], at_ns: int) -> list[Fault]:
-    """Return the faults that are over at this time, but can still show as a spike in the graphs."""
+    """Return faults that ended shortly before `at_ns` and may still show as a spike in the graphs."""
     recent_faults = (row.fault for row in periods if 0 < at_ns - row.until_ns <= _SUMMED_UP_NS)
     return [fault for fault in recent_faults if fault and fault.cause in RULES and RULES[fault.cause].is_slowness]
 
 
 def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
-    """Return as headlines what forbids calling a time calm although it has no incident.
+    """Return caveats for a period without incidents: headlines about data gaps, disconnections and latency spikes.
 
     Args:
-        rows: The result of `Timeline.periods`, or any rows that include it.
-        within: Only the time range of this filter counts.
+        rows: The result of `Timeline.periods`, or a superset of it.
+        within: A filter that limits the time range. Its other conditions are ignored.
     """
     within = within or EventFilter()
     periods = [row for row in rows if row.kind is not RowKind.STEPS and row.overlaps(within)]

@@ -1,4 +1,4 @@
-"""What an incident meant for writes, in words."""
+"""Describe an incident's impact on writes."""
 
 from typing import NamedTuple
 
@@ -11,7 +11,7 @@ from helios_protocol.timestamps import NS
 
 
 class Statement(NamedTuple):
-    """A text in two parts: `what` is emphasized, and `more` follows it after a space, or is ""."""
+    """A two-part message: an emphasized lead (`what`) and optional detail (`more`), joined by a space."""
 
     what: str
     more: str = ""
@@ -22,17 +22,17 @@ def impact_of(incident: Incident, state: ClusterState, zone: Zone, length_ns: in
 
     Args:
         incident: The latest version of the incident.
-        state: The current state, which is only read while the incident lasts.
-        zone: The time zone for the times in the text.
-        length_ns: For how long the incident is known to have lasted.
-        is_lasting: The incident is not over yet.
+        state: The current state, used only if the incident is ongoing.
+        zone: The time zone for formatting times.
+        length_ns: The incident's known duration.
+        is_lasting: Whether the incident is ongoing.
     """
     present_impact = _present_impact(incident, state, zone) if is_lasting else None
     return present_impact or _overall_impact(incident, length_ns, is_lasting=is_lasting)
 
 
 def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
-    """Return how writes are now, if an incident that lasts has had an outage; otherwise None."""
+    """Describe the current write status for an ongoing incident with an outage, or return None if not applicable."""
     outage = incident.outage
     if outage is None or outage.may_be_over:
         return None
@@ -42,7 +42,7 @@ def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Stat
 
     votes = state.health.votes
     if votes is None:
-        return None  # nothing is known about the present, for example because Status is turned off
+        return None  # the current state is unknown, e.g. because the Status subscription is off
 
     since = f"since {time_text(outage.began_ns.latest, zone)}"
     if not outage.is_begin_seen:
@@ -65,7 +65,7 @@ def _overall_impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> 
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == slow_writes.RULE.name):
         slow_since_ns = next((clue.at_ns for clue in incident.clues if clue.cause == slow_writes.RULE.name), 0)
         slow = "slow or failing" if incident.has_failed_writes else "slow"
-        # This is a minimum: slowness counts only once it is proved, and that takes a few seconds.
+        # A lower bound: slowness counts only once confirmed, which takes a few seconds.
         proved_ns = min(incident.slow_s * NS, max(NS, length_ns))
         phases.append((slow_since_ns, f"{slow} for at least {age_text(proved_ns)}"))
 
@@ -83,9 +83,9 @@ def _overall_impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> 
 
 
 def _unmeasured_impact(incident: Incident, *, is_lasting: bool) -> Statement:
-    """Return what can be said if writes were seen neither to stop nor to be slow."""
+    """Describe the impact of an incident with no observed outage or slowdown."""
     votes = incident.votes
-    is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
+    is_complete = is_lasting or incident.over_ns is not None  # otherwise this is an intermediate version
 
     if incident.withdrawn_outages:
         return Statement("Unknown.", WITHDRAWAL)

@@ -1,7 +1,7 @@
-"""The description of one incident, shared by the window and the report.
+"""Build the incident description shown in the GUI and in reports.
 
-It needs only the incident, which its events carry, so it is the same hours later and after a restart. All names are
-the full ones. A view shortens them in sentences, but never in commands.
+The description is based on the incident data stored in events, so it is the same hours later or after a restart. It
+uses full node names; views may abbreviate them in prose, but never in commands.
 """
 
 from collections.abc import Iterable, Sequence
@@ -37,13 +37,13 @@ _BETWEEN_MEMBERS: Final = ("lag", "latency", "round_trip")
 
 
 class TimelineMark(NamedTuple):
-    """A moment of an incident, numbered from 1 by its position in `IncidentDescription.marks`.
+    """A key moment in an incident.
 
-    The list and the graphs show the same number.
+    Marks are numbered from 1 in the order of `IncidentDescription.marks`, both in the list and on the graphs.
 
     Attributes:
-        what: What happened.
-        more: The less important rest of the text, or "".
+        what: The main text.
+        more: Secondary text. May be empty.
     """
 
     at_ns: EpochNs
@@ -53,24 +53,26 @@ class TimelineMark(NamedTuple):
 
 @dataclass(frozen=True, kw_only=True)
 class IncidentDescription:
-    """What to show about an incident, in the past tense unless it lasts. A part without content is left out.
+    """Display-ready description of an incident.
+
+    The text is in the past tense unless the incident is ongoing. Views omit empty sections.
 
     Attributes:
         incident: The latest known version of the incident.
-        title: What happened, without a full stop: `node1 had a slow disk`.
-        duration: Follows the title: `for 1 min 40 s`, or `(6 s so far)` while the incident lasts; "" for none.
-        period: The times and the status: `25 Dec, 03:12:10 to 03:13:50 UTC. Resolved.`
-        span_ns: The incident's start, and its end or the last time at which it is known to have lasted.
-        range_ns: The start and the end of the graphs: three times as long as `span_ns`, and at least a minute. The end
-            can be in the future.
-        why: The explanation in one or two sentences; "" if this version does not know the cause.
+        title: A summary without a full stop, such as `node1 had a slow disk`.
+        duration: A suffix for the title, such as `for 1 min 40 s` or `(6 s so far)`. May be empty.
+        period: The time range and status, such as `25 Dec, 03:12:10 to 03:13:50 UTC. Resolved.`
+        span_ns: The range from the incident's start to its end, or to the last time it was known to be ongoing.
+        range_ns: The time range for graphs: three times as long as `span_ns`, and at least a minute. May extend into
+            the future.
+        why: A short explanation. Empty if this version does not recognize the cause.
         impact: The effect on writes.
         marks: The incident's timeline, oldest first.
         evidence: The most relevant observations, oldest first.
-        steps: What to do.
-        graphs: The keys of the graphs, from cause to effect. A source may have no data for some.
-        is_about_network: Whether the links between the members help to understand the incident.
-        zone: The time zone of the times in the texts.
+        steps: Recommended actions.
+        graphs: Keys of the relevant graphs, ordered from cause to effect. Some may have no data for this source.
+        is_about_network: Whether connectivity between members is relevant to the incident.
+        zone: The time zone used to format times.
     """
 
     incident: Incident
@@ -90,7 +92,7 @@ class IncidentDescription:
 
     @property
     def text(self) -> str:
-        """The whole description as plain text, for a chat or a ticket."""
+        """The whole description as plain text, for pasting into a chat or ticket."""
         steps = [f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps]
         marks = [f"{time_text(mark.at_ns, self.zone)} {_joined(mark.what, mark.more)}" for mark in self.marks]
         evidence = [_joined(line.what, line.more) for line in self.evidence]
@@ -113,15 +115,15 @@ def _joined(what: str, more: str) -> str:
 def describe_incident(
     incident: Incident, state: ClusterState, zone: Zone, last_ns: EpochNs | None = None, elections: Iterable[Row] = ()
 ) -> IncidentDescription:
-    """Return the description of an incident. This reads no file, and is fast.
+    """Build the description of an incident. This is cheap and performs no I/O.
 
     Args:
         incident: The body of any of the incident's events, preferably the last. If `state` has a later version, that
             version is used.
-        state: The current state, or any other that knows the addresses of the members.
-        zone: The time zone for the times in the texts.
+        state: The current state, or any state that contains the member addresses.
+        zone: The time zone for formatting times.
         last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
-        elections: The result of `Timeline.elections`. Those of the incident are among its marks.
+        elections: The result of `Timeline.elections`. Elections during the incident become marks.
     """
     incident = _latest_version(incident, state)
     is_open = any(incident is open_incident for open_incident in state.open_incidents)
@@ -167,7 +169,7 @@ def describe_incident(
 
 
 def _latest_version(incident: Incident, state: ClusterState) -> Incident:
-    """Return the incident with what the state knows beyond its last event."""
+    """Return the incident, updated with any newer information in `state`."""
     for open_incident in state.open_incidents:
         if open_incident.key == incident.key and incident.until_ns is None:
             return open_incident
@@ -175,14 +177,17 @@ def _latest_version(incident: Incident, state: ClusterState) -> Incident:
     if outage is None or outage.ended_ns is not None:
         return incident
 
-    # No event says that an outage goes on, but the graphs show it.
+    # An ongoing outage emits no events, so extend it from the state to match the graphs.
     versions = [outage, *(other for other in state.outages[-100:] if other.began_ns == outage.began_ns)]
     longer_outage = replace(outage, lasted_until_ns=max(version.lasted_until_ns for version in versions))
     return replace(incident, outages=tuple(longer_outage if other is outage else other for other in incident.outages))
 
 
 def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
-    """An outage has one duration, which is that of the impact. Several faults have theirs in the timeline."""
+    """Return whether to show a duration after the title.
+
+    An outage's duration appears in the impact section, and the durations of multiple faults appear in the timeline.
+    """
     is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
     return len(parts) <= 1 and not (is_outage or incident.is_countdown)
 
@@ -233,7 +238,7 @@ def _status(incident: Incident, *, is_open: bool) -> str:
 
 
 def _explanation(incident: Incident, main_faults: Part, rule: Rule, noun: str) -> str:
-    """Return the rule's sentence about the cause, with its placeholders filled in."""
+    """Fill in the rule's explanation template for this incident."""
     nodes = nodes_of(main_faults)
     worst_fault = max(main_faults, key=lambda fault: fault.weight)
 
@@ -257,7 +262,7 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
     main_faults = incident.alike(incident.main)
     why = _explanation(incident, main_faults, rule, noun)
 
-    # The votes are those of the cluster, so they say something only about an incident whose members are lost.
+    # Vote counts are cluster-wide, so they are relevant only if this incident involves lost members.
     votes = incident.votes
     is_loss = any(clue.kind == LOST_CLUE for clue in incident.clues) and not incident.is_planned
     if votes is None or not is_loss or rule.may_still_vote:
@@ -274,7 +279,7 @@ def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:
 
 
 def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[TimelineMark, ...]:
-    """Return the timeline's rows of an incident and of its elections, and the moments that its rules have marked."""
+    """Build an incident's marks from its timeline rows, concurrent elections and clues flagged by rules."""
     incident = record.incident
     since_ns = min([incident.since_ns, *(outage.began_ns.earliest for outage in incident.outages)])
     until_ns = (incident.over_ns or record.last_ns) + TOGETHER_NS
@@ -291,7 +296,7 @@ def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[T
 
 
 def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
-    """Return the graphs that the clues name, or else those of the rules. The last effect is on the commits."""
+    """Return the graph keys named by the clues, falling back to each rule's defaults. The commit rate comes last."""
     keys: list[str] = []
     for rule in (RULES[part[0].cause] for part in parts):
         clue_keys = {clue.graph for clue in incident.clues if clue.cause == rule.name}

@@ -1,4 +1,4 @@
-"""A row of the timeline, its kinds, and the query that selects rows."""
+"""Data types for timeline rows and queries."""
 
 import math
 import struct
@@ -22,7 +22,7 @@ from helios_protocol.timestamps import DurationNs, EpochNs
 
 
 class RowKind(StrEnum):
-    """What a row is about. The values are the names on the command line and in exports."""
+    """Category of a timeline row. The values appear on the command line and in exports."""
 
     OUTAGES = "outages"
     FAULTS = "faults"
@@ -33,11 +33,11 @@ class RowKind(StrEnum):
     PERIODIC = "periodic"
     NOTES = "notes"
     OTHER = "other"  # periods without data, the start, subscriptions, planned work, unknown messages
-    STEPS = "steps"  # of connecting, of an election or of an incident: another row says what came of them
+    STEPS = "steps"  # intermediate steps of a connection, election or incident that another row summarizes
 
     @property
     def label(self) -> str:
-        """The kind's name for the user, in lower case."""
+        """Lower-case display name."""
         return "minor events" if self is RowKind.STEPS else self.value
 
 
@@ -46,7 +46,7 @@ DEFAULT_KINDS: Final = ALL_KINDS - {RowKind.PERIODIC, RowKind.STEPS}
 CHIP_KINDS: Final = tuple(kind for kind in RowKind if kind not in {RowKind.NOTES, RowKind.OTHER, RowKind.STEPS})
 
 _REPEAT: Final = struct.Struct("qq")
-"""An entry of `Row.repeats` consists of the time and the number of an event."""
+"""Binary layout of a `Row.repeats` entry: event time and event number."""
 _KINDS: Final = {
     "state_change": RowKind.ELECTIONS,
     "leader_change": RowKind.ELECTIONS,
@@ -63,7 +63,7 @@ _INFERRED_STEPS: Final = INCIDENT_TYPES.union(
 
 
 class Position(NamedTuple):
-    """The sort key of a row. Rows are ordered by time, then as they were reported."""
+    """Sort key that orders rows by time, then by arrival."""
 
     at_ns: EpochNs
     event: int
@@ -73,34 +73,34 @@ class Position(NamedTuple):
 class Row(Struct, frozen=True, kw_only=True):
     """One row of the timeline.
 
-    All texts are single lines without control characters, with the full names of the nodes.
+    All text fields are single lines without control characters, and use full node names.
 
     Attributes:
-        key: Identifies the row, also while its text, its time or its kind changes.
-        at_ns: When it happened or began, by the monitor's clock.
+        key: A stable identifier, unaffected by changes to the row's text, time or kind.
+        at_ns: The event time or start time, by the monitor's clock.
         kind: The category by which a `Query` selects the row.
-        type: The type of its event; otherwise `fault`, `outage`, `pause`, `no_data`, `start` or `note`.
-        severity: How much attention the row needs.
-        nodes: The nodes that the row is about; empty for the cluster.
-        subject: The beginning of the sentence.
-        rest: The less important end of the sentence, or "".
-        duration: `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`; "" if no duration is shown.
-        duration_ns: The minimum duration; None for a point in time.
-        is_lasting: Whether it is still going on.
+        type: The event type, or one of `fault`, `outage`, `pause`, `no_data`, `start` and `note`.
+        severity: The severity level.
+        nodes: The affected nodes. Empty for a cluster-wide row.
+        subject: The main part of the message.
+        rest: The secondary part of the message. May be empty.
+        duration: The formatted duration, such as `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`. May be empty.
+        duration_ns: The minimum duration, or None for a point in time.
+        is_lasting: Whether the period is ongoing.
         is_new_leader: Whether the node became leader.
         is_step_down: Whether the node gave up its leadership or candidacy.
-        is_unread: Whether it is a message that was not understood. Its `subject` has its node and its type.
-        term: The term of a change of role; None if unknown.
-        is_loss: Whether it is a fault during which its member took no part.
-        end_ns: When it was over, at the latest; None for a moment, while it lasts, or if `is_end_unknown`.
-        is_end_unknown: Whether the monitor missed its end.
-        event: The number of the row's event, for `Timeline.event`; None if the row has no event.
+        is_unread: Whether the row is an unrecognized message. If so, `subject` names the node and message type.
+        term: The term of a role change, or None if unknown.
+        is_loss: Whether the row is a fault that kept a member from participating in the cluster.
+        end_ns: The latest possible end time, or None for a point in time, an ongoing period or an unknown end.
+        is_end_unknown: Whether the monitor missed the end.
+        event: The event number to pass to `Timeline.event`, or None if the row has no event.
         observer: The server that reported the event, or "".
         incident: The incident to which `fault` or `outage` belongs.
         fault: The fault of a `fault` row.
         outage: The outage of an `outage` or `pause` row.
         note: The note of a `note` row.
-        repeats: The later events that it also stands for, if `Query.is_bundled`. Read them with `unbundled`.
+        repeats: Later occurrences packed into this row if `Query.is_bundled` is set. Expand them with `unbundled`.
     """
 
     key: str
@@ -131,11 +131,11 @@ class Row(Struct, frozen=True, kw_only=True):
 
     @property
     def count(self) -> int:
-        """For how many rows it stands."""
+        """Number of occurrences that this row represents, including bundled repeats."""
         return 1 + len(self.repeats) // _REPEAT.size
 
     def unbundled(self) -> Iterator["Row"]:
-        """Yield the rows that it stands for, oldest first. Of a message that was not understood, they lack the text."""
+        """Yield one row per bundled occurrence, oldest first. Repeats of an unrecognized message omit its text."""
         first = replace(self, repeats=b"")
         yield first
         rest = "…" if self.is_unread else self.rest
@@ -144,17 +144,17 @@ class Row(Struct, frozen=True, kw_only=True):
 
     @property
     def text(self) -> str:
-        """The row's description for the user: `subject` followed by `rest`."""
+        """Full display text: `subject` followed by `rest`."""
         return f"{self.subject} {self.rest}".rstrip()
 
     @property
     def is_election(self) -> bool:
-        """Whether this row names the winner of an election. Of an election's rows, only one does."""
+        """Whether this row names the winner of an election. True for at most one row per election."""
         return self.is_new_leader and self.kind is RowKind.ELECTIONS
 
     @property
     def until_ns(self) -> EpochNs:
-        """The earliest possible end; `at_ns` if the row has no duration."""
+        """Earliest possible end time, or `at_ns` if the row has no duration."""
         return self.at_ns + (self.duration_ns or 0)
 
     @property
@@ -163,7 +163,7 @@ class Row(Struct, frozen=True, kw_only=True):
         return Position(self.at_ns, -1 if self.event is None else self.event, self.key)
 
     def end_text(self, time_text: Callable[[EpochNs], str]) -> str:
-        """Return the cell of a column *End*: `time_text` of `end_ns`, or `unknown`; "" if the row has no end yet."""
+        """Format the *End* column with `time_text`. Return `unknown` for a missed end, and "" if there is no end."""
         if self.end_ns is not None:
             return time_text(self.end_ns)
         return "unknown" if self.is_end_unknown else ""
@@ -173,19 +173,19 @@ class Row(Struct, frozen=True, kw_only=True):
         return self.at_ns <= at_ns and (self.is_lasting or at_ns <= self.until_ns)
 
     def overlaps(self, event_filter: EventFilter) -> bool:
-        """Return whether any part of the row's time is in the time range of the filter."""
+        """Return whether the row overlaps the filter's time range."""
         return event_filter.overlaps(self.at_ns, math.inf if self.is_lasting else self.until_ns)
 
     def matches(self, event_filter: EventFilter, matcher: TextMatcher, event: Event | None, ending: str = "") -> bool:
         """Return whether a filter selects the row, ignoring the time range.
 
-        A row with neither nodes nor an event concerns every node.
+        A row with neither nodes nor an event matches any node filter.
 
         Args:
-            event_filter: The filter.
-            matcher: The `TextMatcher` of that filter.
-            event: The row's event, whose summary and raw message are searched too; None to search only the row.
-            ending: The `end_words` that a list adds to the row's text.
+            event_filter: The filter to apply.
+            matcher: The `TextMatcher` for `event_filter`.
+            event: The row's event, whose summary and raw message are searched too, or None to search only the row.
+            ending: The `end_words` label displayed with the row, which is also searched.
 
         Raises:
             PatternError: The regular expression takes too long.
@@ -221,13 +221,13 @@ def _has_node(event_filter: EventFilter, node: str) -> bool:
 
 
 class Query(Struct, frozen=True):
-    """Selects the rows of some kinds that match a filter.
+    """Criteria for selecting timeline rows.
 
     Attributes:
-        kinds: The kinds to list; empty for the default (see `listed_kinds`).
-        filter: The other conditions. A row with a duration is in every time range that it overlaps.
-        is_bundled: A flood of the same error has only two rows per five minutes: see `Row.repeats`.
-        keys: Restricts the result to rows with these `Row.key` values; None for no restriction.
+        kinds: The row kinds to list, or empty for the default (see `listed_kinds`).
+        filter: Additional conditions. A row with a duration matches any time range that it overlaps.
+        is_bundled: Whether to collapse bursts of identical errors to two rows per five minutes. See `Row.repeats`.
+        keys: The `Row.key` values to restrict the result to, or None for no restriction.
     """
 
     kinds: frozenset[RowKind] = frozenset()
@@ -237,7 +237,7 @@ class Query(Struct, frozen=True):
 
     @property
     def listed_kinds(self) -> frozenset[RowKind]:
-        """The chosen kinds. Without any, these are `DEFAULT_KINDS`, or all if the filter asks for certain types."""
+        """Effective row kinds. Defaults to `DEFAULT_KINDS`, or to all kinds if the filter names event types."""
         return self.kinds or (DEFAULT_KINDS if self.filter.types is None else ALL_KINDS)
 
     def matches_key(self, row: Row) -> bool:
@@ -260,7 +260,7 @@ def kind_of(event_type: str, *, is_derived: bool) -> RowKind:
 
     Args:
         event_type: As in `Event.type`. An unknown type is `RowKind.OTHER`.
-        is_derived: Whether the event was inferred, and no server reported it.
+        is_derived: Whether the event was inferred rather than reported by a server.
     """
     if event_type == "connection" or (is_derived and event_type in _INFERRED_STEPS):
         return RowKind.STEPS
@@ -280,7 +280,7 @@ def _is_step_down(event: Event) -> bool:
 
 
 def event_row(number: int, event: Event) -> Row:
-    """Return the row of an event, without regard to other events. `number` is its number in the event log."""
+    """Convert a single event to a row. `number` is its position in the event log."""
     subject, rest = change_sentence(event)
     term = event.body.term if isinstance(event.body, StateChange | LeaderChange) else None
     return Row(

@@ -1,4 +1,4 @@
-"""The timeline of a recording or of a live cluster: pages of rows, their counts, and all of them for exports."""
+"""Query the timeline of a recording or live cluster, with paging, counting and streaming for exports."""
 
 import heapq
 from collections import Counter
@@ -32,15 +32,15 @@ from helios_protocol.timestamps import EpochNs
 
 @dataclass(frozen=True)
 class LiveUpdate:
-    """What a live cluster has reported since the last update. It can be passed to another thread.
+    """Changes in a live cluster since the previous update. Safe to pass between threads.
 
     Attributes:
-        events: New and completed events, as (number, event) pairs.
-        start: The number of the first event since the monitor began.
-        complete_from: `events` has every event with a number in [complete_from, end).
-        end: The number that the next event will get.
-        is_new_log: Whether the numbers are unrelated to those of earlier updates.
-        state: The current state of the cluster.
+        events: New and updated events, as `(number, event)` pairs.
+        start: The number of the first event in this monitoring run.
+        complete_from: The start of the range `[complete_from, end)` in which `events` has no gaps.
+        end: The next event number.
+        is_new_log: Whether the event numbers are unrelated to earlier updates.
+        state: The current cluster state.
         now_ns: The time of the update.
     """
 
@@ -65,10 +65,10 @@ class LiveFeed:
         self._revision = 0
 
     def take(self, log: EventLog, state: ClusterState, now_ns: EpochNs) -> LiveUpdate:
-        """Return what is new since the last call. Pass every update to the same `Timeline`, in order.
+        """Return the changes since the last call. Pass every update to the same `Timeline`, in order.
 
         Args:
-            log: The event log of the cluster. A different log than last time is read from its oldest event.
+            log: The cluster's event log. If it has been replaced, reading restarts at its oldest event.
             state: The current state of the cluster.
             now_ns: The current time.
         """
@@ -95,20 +95,20 @@ class LiveFeed:
 
 
 class _Match(NamedTuple):
-    """Whether a filter selects a row. The result is valid as long as the row has this wording."""
+    """Cached filter result for a row, valid until the row's text or kind changes."""
 
     wording: tuple[str, str, RowKind]
     is_selected: bool
 
 
 class Timeline:
-    """The rows of a journal or a recording, of a live cluster, or of both. Call `update` first.
+    """Queryable timeline that merges stored and live events. Call `update` before querying.
 
-    It belongs to the thread of its reader, which it does not close. Calls raise as the reader does, also if their job
-    is cancelled, and can then be repeated. Calls with a filter also raise `PatternError`.
+    Use it only from the reader's thread. Reader errors, including job cancellation, propagate, and the failed call can
+    be retried. Methods that take a filter may also raise `PatternError`.
 
     Args:
-        reader: The journal or recording; None if all events come from live updates.
+        reader: The journal or recording, or None if all events come from live updates. The caller must close it.
     """
 
     def __init__(self, reader: JournalReader | None = None) -> None:
@@ -123,25 +123,25 @@ class Timeline:
 
         self._read_until = 0  # the number of the next event to read
         self._stored_until = 0  # events below this number are read from the file
-        self._had_live_run: bool | None = None  # whether the file had the live run at the last `_read_runs`, if any
+        self._had_live_run: bool | None = None  # whether the last `_read_runs` saw the live run in the file
 
-        # Retention is noticed when fewer chunks lie before the last known end of the file than at the last read.
+        # Used to detect retention, which reduces the number of chunks before the last known end of the file.
         self._last_end_event = 0
         self._last_chunk_count = 0
 
-        self._others: list[Row] = []  # the rows of the context, and notes
+        self._others: list[Row] = []  # derived rows and notes
         self._filter = EventFilter()
-        self._matches: dict[str, _Match] = {}  # the results of `_filter` for these rows, by key
+        self._matches: dict[str, _Match] = {}  # cached `_filter` results for those rows, by key
 
-    # --- Following ----------------------------------------------------------------------------------------------------
+    # --- Updates ------------------------------------------------------------------------------------------------------
 
     def update(self, live: LiveUpdate | None = None) -> None:
-        """Add what is new in the file and in a live cluster.
+        """Load new events from the file and apply a live update.
 
         If reading the file fails, `live` has still been applied, and the next call reads the rest.
 
         Args:
-            live: The next update of a `LiveFeed`; None if there is no new update, or the file has everything.
+            live: The next update from a `LiveFeed`, or None to read only the file.
         """
         if live is not None:
             self._take(live)
@@ -184,7 +184,7 @@ class Timeline:
             self._context.keep(lambda number: kept.get(number) is not None)
 
     def _read(self, reader: JournalReader) -> None:
-        """Read the events that no update has brought, and forget those that retention has deleted."""
+        """Load stored events not covered by live updates, and drop events deleted by retention."""
         end = reader.end_event()
         if self._live is None and self._periodic is not None:
             self._stored_until = end
@@ -193,7 +193,7 @@ class Timeline:
         until = min(end, self._stored_until)
         is_thinned = reader.count_chunks(self._last_end_event) < self._last_chunk_count
 
-        # The time since the previous run is only known to be missing once the live run has been written.
+        # The gap since the previous run can only be detected once the live run has been written.
         has_live_run = self._live is not None and end > self._live.start
         if has_live_run is not self._had_live_run or is_thinned or (self._live is None and first < until):
             self._read_runs(reader)
@@ -229,21 +229,21 @@ class Timeline:
         finished_runs = [run for run in runs if self._live is None or run.first_event < self._live.start]
         self._context.set_runs(run_ends(reader, finished_runs), missing_spans(reader, runs))
 
-        # These began before the recording: it was trimmed, or retention has deleted their events.
+        # These incidents predate the file's first event, because of trimming or retention.
         for event in open_incident_events(state_before(reader)):
             self._context.add(-1, event)
         if (span_ns := reader.span_ns()) is not None:
             self._context.first_ns = span_ns[0]
 
-    # --- Asking -------------------------------------------------------------------------------------------------------
+    # --- Queries ------------------------------------------------------------------------------------------------------
 
     def newest(self, query: Query, limit: int, before: Position | None = None) -> list[Row]:
         """Return a page of rows, newest first.
 
         Args:
-            query: Selects the rows.
+            query: The query to run.
             limit: The maximum number of rows.
-            before: The `Row.position` of the previous page's last row, which is excluded; None for the newest rows.
+            before: The `Row.position` of the previous page's last row (exclusive), or None for the newest rows.
         """
         return list(islice(self._rows(query, before, is_backwards=True), limit))
 
@@ -251,9 +251,9 @@ class Timeline:
         """Return a page of rows, oldest first.
 
         Args:
-            query: Selects the rows.
+            query: The query to run.
             limit: The maximum number of rows.
-            after: The `Row.position` of the previous page's last row, which is excluded; None for the oldest rows.
+            after: The `Row.position` of the previous page's last row (exclusive), or None for the oldest rows.
         """
         return list(islice(self._rows(query, after, is_backwards=False), limit))
 
@@ -261,21 +261,21 @@ class Timeline:
         """Return the rows on both sides of a time, newest first.
 
         Args:
-            query: Selects the rows.
-            at_ns: The time. A row at exactly this time is on the older side.
+            query: The query to run.
+            at_ns: The time to centre on. A row at exactly this time is on the older side.
             limit: The maximum number of rows per side.
         """
-        position = Position(at_ns + 1, -2, "")  # before all rows of that time, whose numbers begin at -1
+        position = Position(at_ns + 1, -2, "")  # sorts before all rows at that time, whose numbers are >= -1
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
 
     def rest_of_groups(self, query: Query, page: Sequence[Row], zone: Zone, *, is_backwards: bool) -> list[Row]:
-        """Return the rows beyond one end of a page that `group_repeats` can join with its errors and snapshots.
+        """Return the rows outside a page that `group_repeats` needs to complete its error and snapshot groups.
 
         Args:
-            query: Has selected the page.
-            page: Consecutive rows, newest first; at least one.
-            zone: Defines midnight, where each group ends.
-            is_backwards: Look before the oldest row, and not after the newest.
+            query: The query that produced the page.
+            page: Consecutive rows, newest first. Must not be empty.
+            zone: The time zone for day boundaries, which groups never cross.
+            is_backwards: Whether to search before the oldest row rather than after the newest.
         """
         edge = page[-1] if is_backwards else page[0]
         numbers = [row.event for row in page if row.event is not None]
@@ -291,7 +291,7 @@ class Timeline:
     def counts(self, event_filter: EventFilter, kinds: Collection[RowKind] = ALL_KINDS) -> Counter[RowKind]:
         """Return, for each of `kinds`, how many rows match the filter.
 
-        Periodic messages are not indexed. Counting them over a long range is slow if the filter has a text or nodes.
+        Periodic messages are not indexed. Counting them over a long range is slow when filtering by text or node.
         """
         counts = self._index.counts(kinds, event_filter) + Counter(
             row.kind for row in self._other_rows(kinds, event_filter)
@@ -301,14 +301,14 @@ class Timeline:
         return counts
 
     def count_elections(self, event_filter: EventFilter) -> int:
-        """Return how many elections the filter selects. Each can have several rows."""
+        """Count the elections that match the filter. An election with several rows counts once."""
         inferred = sum(row.is_election for row in self._other_rows({RowKind.ELECTIONS}, event_filter))
         return inferred + self._index.count_among(self._context.reported_wins, RowKind.ELECTIONS, event_filter)
 
     def with_events(self, query: Query) -> Iterator[tuple[Row, Event | None]]:
-        """Yield (row, its event or None) for each row that the query selects, oldest first.
+        """Yield `(row, event)` for each matching row, oldest first. `event` is None for rows without one.
 
-        Call no other method of this timeline until the iteration has ended.
+        Do not call other methods on the timeline while iterating.
         """
         rows = heapq.merge(*self._row_streams(query, query.filter, is_backwards=False), key=attrgetter("position"))
         pairs = ((row, None if row.event is None else self.event(row.event)) for row in rows)
@@ -321,15 +321,15 @@ class Timeline:
         return sorted(by_key.values(), key=attrgetter("since_ns"))
 
     def incident_rows(self) -> list[Row]:
-        """Return the faults and outages of all incidents, also the minor ones, oldest first."""
+        """Return the fault and outage rows of all incidents, including minor ones, oldest first."""
         return sorted((row for row in self._others if row.incident is not None), key=attrgetter("position"))
 
     def lacks_events(self) -> bool:
-        """Return whether the file was never analyzed, so that the lack of rows means nothing."""
+        """Return whether the file was never analyzed, in which case an empty timeline is not meaningful."""
         return self._live is None and self._reader is not None and self._reader.lacks_events()
 
     def periods(self) -> list[Row]:
-        """Return all faults, outages, gaps, lost connections and rises in latency, in no particular order."""
+        """Return all faults, outages, gaps, lost connections and latency spikes, in no particular order."""
         left_out = {RowKind.STEPS, RowKind.NOTES}
         return [row for row in self._others if row.duration_ns is not None and row.kind not in left_out]
 
@@ -342,18 +342,18 @@ class Timeline:
         return [row.note for row in self._others if row.note is not None]
 
     def event(self, number: int) -> Event | None:
-        """Return the event `number` (see `Row.event`) with its raw message; None if it was dropped or deleted."""
+        """Look up an event and its raw message by `Row.event`. Return None if it was evicted or deleted."""
         event = self._index.kept.get(number)
         if event is None and self._reader is not None:
             return self._reader.event(number)
         return event
 
-    # --- Merging the sources of rows ----------------------------------------------------------------------------------
+    # --- Merging row sources ------------------------------------------------------------------------------------------
 
     def _rows(
         self, query: Query, edge: Position | None, *, is_backwards: bool, like: Sequence[int] | None = None
     ) -> Iterator[Row]:
-        """Return the rows beyond `edge`. With `like`, these are only the repeats of the events with those numbers."""
+        """Iterate over the rows beyond `edge`. If given, `like` limits them to repeats of those event numbers."""
         part = query.filter
         if edge is not None and is_backwards:
             until_ns = LAST if part.until_ns is None else part.until_ns
@@ -378,7 +378,7 @@ class Timeline:
     def _row_streams(
         self, query: Query, part: EventFilter, *, is_backwards: bool
     ) -> tuple[Iterator[Row], Iterator[Row]]:
-        """Return the rows of the index, and the others. `part` may have a shorter range than the query."""
+        """Return sorted iterators over the indexed and non-indexed rows. `part` may narrow the query's time range."""
         others = self._other_rows(query.listed_kinds, query.filter)
         others.sort(key=attrgetter("position"), reverse=is_backwards)
         indexed_rows = self._index.rows(query, part, is_backwards=is_backwards)
