@@ -1,1 +1,1 @@
-"""The running program: its start, its windows, and the single instance."""
+"""GUI application lifecycle: startup, shutdown, session restore and single-instance handling."""

@@ -1,4 +1,4 @@
-"""Shows the alerts of all clusters: as desktop notifications, with a tray icon, and as counts in the window."""
+"""Route cluster alerts to desktop notifications, the tray icon and the main window."""
 
 from collections.abc import Callable
 from importlib.resources import files
@@ -23,15 +23,15 @@ if TYPE_CHECKING:
 
 
 class AlertController:
-    """Shows alerts as desktop notifications, at the tray icon and in the window.
+    """Controller that shows alerts as desktop notifications, on the tray icon and in the main window.
 
     Call `begin` after the window is painted, and `close` before it is shut down.
 
     Args:
         app: The running application.
-        program: Supplies the open clusters, their mutes and the folder of the journals.
+        program: The source of the open clusters, their mute state and the journal directory.
         window: The window that the tray icon raises and closes.
-        settings: Supplies the current alert settings.
+        settings: The user's settings.
     """
 
     def __init__(self, app: QApplication, program: ClusterManager, window: MainWindow, settings: LiveSettings) -> None:
@@ -54,11 +54,11 @@ class AlertController:
         dialog.opening.connect(lambda: dialog.show_notification_problem(self.desktop.problem))
 
     def begin(self) -> None:
-        """Start to deliver alerts to the desktop, the webhook and the command, and apply the tray icon's setting.
+        """Start delivering alerts to the desktop, webhook and command, and apply the tray icon setting.
 
         Call it once, after the window's first paint.
         """
-        self._service = _find_service(self._go_to)  # only now, so that its import does not delay the first paint
+        self._service = _find_service(self._go_to)  # deferred so that the import does not delay the first paint
         self._settings.changed.connect(self._apply_settings)
         self._apply_settings()
         self.desktop.begin(self._service)
@@ -90,12 +90,12 @@ class AlertController:
             self._tasks.start(self._service.show_count(count))
 
     def _fall_back(self, key: object, notice: Notice) -> bool:
-        # No system confirms a tray message, so the window asks for attention too. Its title counts the alerts.
+        # Tray messages have no delivery confirmation, so also flash the window, whose title shows the alert count.
         self._app.alert(self._window)
         return self.tray.show_message(key, notice)
 
     def _go_to(self, key: object) -> None:
-        """Show the alert of a notification that was clicked."""
+        """Show the alert for a clicked notification."""
         alert: ClusterAlert | None = self.desktop.find(key)
         if alert is not None:
             self._window.bring_to_front()

@@ -1,4 +1,4 @@
-"""The application without its window: the saved clusters with their secrets, and the open clusters."""
+"""Manage saved clusters, their credentials and running monitors."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -24,24 +24,24 @@ from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
 from helios_protocol.timestamps import EpochNs
 
 _FIRST_RETENTION_S: Final = 15.0
-"""By then, the clusters of the last session have opened their journals."""
+"""Delay before the first retention pass, which gives restored clusters time to open their journals."""
 _RETENTION_INTERVAL_S: Final = 3_600.0
 
 
 class ClusterManager:
-    """Monitors and records any number of clusters at the same time.
+    """Manager that monitors and records multiple clusters concurrently.
 
     Args:
-        demo_options: Used the next time the demo cluster is started.
-        now_ns: Returns the time.
-        saved_clusters: Also receives changes of a saved cluster's subscriptions and login path.
+        demo_options: Options for the next start of the demo cluster.
+        now_ns: The clock function.
+        saved_clusters: The saved cluster store, which is updated when subscriptions or login paths change.
         secrets: The saved passwords and tokens.
-        journals: The folder into which the clusters are recorded.
+        journals: The journal directory.
         scratch: A temporary folder, which the caller removes.
-        limits: Returns the retention settings. The threads that write journals call it.
+        limits: A function that returns the retention settings. Called from journal writer threads.
 
     Attributes:
-        fleet: Opens and closes the clusters.
+        fleet: The collection of open clusters.
         mutes: The clusters whose alerts are muted.
     """
 
@@ -67,9 +67,10 @@ class ClusterManager:
         self.scratch = scratch
 
     async def apply_retention(self) -> NoReturn:
-        """Delete expired journal data of the clusters that are not open, after 15 s and then hourly, until cancelled.
+        """Delete expired journal data of closed clusters after 15 s and then hourly, until cancelled.
 
-        Run it as a task; the deleting happens in a thread. The writer of an open cluster applies the retention itself.
+        Run this as a task; deletion happens in a worker thread. For open clusters, the journal writer applies
+        retention.
         """
         await asyncio.sleep(_FIRST_RETENTION_S)
         while True:
@@ -93,7 +94,7 @@ class ClusterManager:
         )
 
     def _save_topics(self, monitor: Monitor) -> None:
-        """Save the subscriptions of a saved cluster. If that fails, they last until it is closed."""
+        """Persist a saved cluster's subscriptions. On failure, they still apply until the cluster is closed."""
         with suppress(SavedClusterError):
             if (saved := self.saved_clusters.by_id(monitor.config.saved_id)) is not None:
                 self.saved_clusters.save(structs.replace(saved, topics=monitor.topics))

@@ -33,7 +33,7 @@ SESSION_FILE: Final = "last_open.json"
 
 
 class AppComponents:
-    """Owns the main window, the cluster monitors, settings and alerts. Create it on the running event loop.
+    """Container for the main window, cluster monitors, settings and alerts. Requires a running event loop.
 
     Args:
         app: The Qt application.
@@ -41,7 +41,7 @@ class AppComponents:
             journals in `scratch`, and starts no alert delivery.
         scratch: A temporary folder, which the caller removes after `shut_down`.
         demo: Options for the demo cluster.
-        theme: "dark" or "light"; None for the theme in the settings.
+        theme: "dark" or "light", or None for the configured theme.
 
     Attributes:
         host: Opens clusters and recordings in `host.window`, which is initially hidden.
@@ -79,7 +79,7 @@ class AppComponents:
         self._session.ask = window.questions.ask
         self._alerts = AlertController(app, self._program, window, settings)
 
-        # The error can occur while Qt paints, when the layout must not change.
+        # Defer the banner: the error may occur during painting, when the layout must not change.
         self.errors = ErrorReporter(lambda text: QTimer.singleShot(0, window, partial(window.show_error, text)))
         asyncio.get_running_loop().set_exception_handler(self.errors.handle_loop_error)
 
@@ -110,6 +110,6 @@ class AppComponents:
 
 
 def _limits(settings: LiveSettings) -> RetentionLimits:
-    """Return the retention limits. The threads that write journals call this."""
+    """Return the retention limits. Called from journal writer threads."""
     current, problems = settings.read
     return retention_limits(current.recording, is_valid=not problems)

@@ -17,12 +17,12 @@ _LOAD_TIMEOUT_S: Final = 60.0
 
 
 class ScreenshotError(Exception):
-    """The screenshot could not be saved, or an internal error occurred. The message is meant for the user."""
+    """Raised if the screenshot cannot be saved or an internal error occurs. The message is suitable for display."""
 
 
 @dataclass(frozen=True)
 class Screenshot:
-    """Draw the window offscreen with `size` (width and height), save it in `path` after `after_s` seconds, and exit."""
+    """Options for an offscreen screenshot: output path, delay in seconds, and window size (width, height)."""
 
     path: Path
     after_s: float

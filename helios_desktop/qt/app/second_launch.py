@@ -17,10 +17,10 @@ from helios_desktop.qt.app.window_host import WindowHost
 
 
 async def open_forwarded_request(request: OpenRequest, program: ClusterManager, host: WindowHost) -> None:
-    """Bring the window to the front, and open what another start asked for."""
+    """Raise the window and open the cluster, recording or link requested by a second launch."""
     window = host.window
     if request.activation_token:
-        # Qt takes the token from here. It can expire while a large file is opened, so it is used first.
+        # Qt reads the token from the environment. Use it first, as it may expire while a large file is loading.
         os.environ["XDG_ACTIVATION_TOKEN"] = request.activation_token
     window.bring_to_front()
 
@@ -42,11 +42,12 @@ async def open_forwarded_request(request: OpenRequest, program: ClusterManager, 
 
 
 async def _open_forwarded_cluster(source: SourceOptions, program: ClusterManager, host: WindowHost) -> None:
-    """Show the cluster that a second launch names. An open cluster keeps its settings, also during an outage.
+    """Show the cluster requested by a second launch.
 
-    Only explicit options change them, and only if the cluster has no working connection.
+    An open cluster keeps its settings, even during an outage, unless the request has explicit options and the cluster
+    has no working connection.
     """
-    # The user is not at the terminal of this process, so credentials and approvals are asked for in the window.
+    # The user is not at this process's terminal, so prompt for credentials and approvals in the GUI.
     try:
         config = await resolve_cluster(
             source, saved_clusters=program.saved_clusters, secrets=program.secrets, environment={}, prompt=_leave_empty

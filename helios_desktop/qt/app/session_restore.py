@@ -1,4 +1,4 @@
-"""Restores the last session: opens the clusters that were open, and saves the list for the next start."""
+"""Save the list of open clusters and reopen them at the next launch."""
 
 import asyncio
 import contextlib
@@ -26,18 +26,19 @@ from helios_desktop.qt.connect.config_builder import TargetError, make_config, u
 from helios_system.tasks import report_error
 
 SUCCESS_AFTER_S: Final = 10.0
-"""A start that runs for this long was successful."""
+"""Uptime after which a session restore counts as successful."""
 MAX_ATTEMPTS: Final = 2
 FIRST_CLUSTER_S: Final = 1.0
-"""The cluster that was shown last gets this head start before the others are opened."""
+"""Head start given to the last displayed cluster before the others are opened."""
 
 
 class LastCluster(Struct, frozen=True, omit_defaults=True):
-    """A cluster of the last session.
+    """A cluster entry in the session file.
 
     Attributes:
-        saved_cluster: How to connect; None for the demo. If it has an ID, the current saved cluster of that ID is used.
-        is_shown: The window showed this cluster last.
+        saved_cluster: The connection settings, or None for the demo. If they have an ID, the current settings saved
+            under that ID are used instead.
+        is_shown: Whether this was the last displayed cluster.
     """
 
     saved_cluster: SavedCluster | None = msgspec.field(name="profile", default=None)
@@ -45,11 +46,11 @@ class LastCluster(Struct, frozen=True, omit_defaults=True):
 
 
 class LastSession(Struct, frozen=True, omit_defaults=True):
-    """The contents of the session file. It has no secrets.
+    """The contents of the session file. Never includes secrets.
 
     Attributes:
-        clusters: The clusters that were open, in their order.
-        attempts: How many starts of the app have tried to restore this session and may have crashed.
+        clusters: The clusters that were open, in order.
+        attempts: The number of launches that tried to restore this session and may have crashed.
     """
 
     clusters: tuple[LastCluster, ...] = ()
@@ -66,7 +67,7 @@ class SessionFile:
         self.path = path
 
     def read(self) -> LastSession:
-        """Return the last session. It is empty if there is no file, or if it cannot be read."""
+        """Return the last session, or an empty session if the file is missing or unreadable."""
         try:
             return msgspec.json.decode(self.path.read_bytes(), type=LastSession)
         except (OSError, msgspec.DecodeError, UnicodeDecodeError):
@@ -79,17 +80,17 @@ class SessionFile:
 
 
 class SessionRestore:
-    """Reopens the clusters of the last session, and saves which clusters are open. Nothing happens until `run`.
+    """Service that restores the previous session's clusters and saves the current session. Start it with `run`.
 
-    If the user does not give a missing password, the cluster is opened without it, and shows that it is not monitored.
+    If the user declines to enter a missing password, the cluster is opened anyway and shown as not monitored.
 
     Args:
-        program: Opens the clusters, and reports which are open.
-        file: Stores the session between two starts of the app.
+        program: The cluster manager.
+        file: The session file.
 
     Attributes:
-        shown: The cluster that the window showed last. `WindowHost` sets it.
-        ask: Asks for a password that is not saved; None if there is nobody to ask.
+        shown: The last displayed cluster, set by `WindowHost`.
+        ask: A callback that prompts for an unsaved password, or None to skip prompting.
     """
 
     def __init__(self, program: ClusterManager, file: SessionFile) -> None:
@@ -105,8 +106,8 @@ class SessionRestore:
         """Save the list of open clusters to the session file whenever it changes, until cancelled.
 
         Args:
-            show_error: Shows the user why the last session could not be restored.
-            restores: Also open the clusters of the last session. If False, the file is not changed until a cluster is
+            show_error: A callback that displays restore errors.
+            restores: Whether to restore the last session. If False, the file is not changed until a cluster is
                 opened, so that viewing a recording does not erase the last session.
         """
         if not restores:
@@ -123,7 +124,7 @@ class SessionRestore:
             self._file.write(self._session())
 
     async def _wait_for_cluster(self) -> None:
-        # The demo does not take the place of clusters that are monitored.
+        # Opening the demo must not overwrite a session that has real clusters.
         keeps_last = any(cluster.saved_cluster for cluster in self._file.read().clusters)
         stop = self._program.fleet.listen(self._changed.set)
         try:
@@ -143,7 +144,7 @@ class SessionRestore:
             show_error("Session not restored: the last two starts failed. Choose what to open.")
             return
 
-        # A new demo would say "Healthy" in front of a cluster that may not be monitored.
+        # Skip the demo if there are real clusters: its "Healthy" status could hide an unmonitored cluster.
         real_clusters = tuple(cluster for cluster in last.clusters if cluster.saved_cluster)
         self._remaining = real_clusters or last.clusters
         self._attempts = last.attempts + 1
@@ -157,7 +158,7 @@ class SessionRestore:
             opening += [group.create_task(self._open(cluster, errors)) for cluster in others]
             group.create_task(self._reset_attempts())
             await asyncio.gather(*opening)
-            # At the end, because the window withdraws a message when it shows another cluster.
+            # Report errors last, because switching clusters clears the message.
             if errors:
                 show_error(" ".join(errors))
 
@@ -184,7 +185,7 @@ class SessionRestore:
         try:
             saved = self._program.saved_clusters.by_id(last.id) if last.id else last
         except SavedClusterError:
-            saved = last  # a mistake in that file is no reason to stop monitoring
+            saved = last  # a broken clusters file must not prevent monitoring
         if saved is None:
             return  # the user has deleted it
 
@@ -221,7 +222,7 @@ class SessionRestore:
 
 
 def _saved_cluster_of(opened: OpenCluster) -> SavedCluster | None:
-    """Return how to reach an open cluster, without credentials; None for the demo cluster."""
+    """Return an open cluster's connection settings without credentials, or None for the demo cluster."""
     if opened.demo is not None:
         return None
     config = opened.config

@@ -1,4 +1,7 @@
-"""One desktop app per user, data folder and display: a second start passes its request to the first one and exits."""
+"""Enforce a single app instance per user, data directory and display.
+
+A second launch forwards its request to the running instance and exits.
+"""
 
 import hashlib
 import logging
@@ -21,20 +24,20 @@ from helios_system.compat import IS_WINDOWS
 from helios_system.root_safety import user_id
 
 RESPONSE_MS: Final = 2_000
-"""If the first instance does not respond within this time, the second one starts normally."""
+"""Time to wait for the running instance to respond before starting normally."""
 
 _log = logging.getLogger(__name__)
 
 
 class OpenRequest(Struct, frozen=True):
-    """What the command line asks the app to open. It has no secrets.
+    """A command-line request to open a cluster, recording or link. Never includes secrets.
 
     Attributes:
         source: The cluster or the demo to monitor, if any.
-        demo: The options of the demo.
+        demo: Options for the demo cluster.
         recording: A recording to show, if any.
-        link: A link with the address of a cluster; "" for none.
-        reanalyzes: Analyze the messages of the recording again.
+        link: A link containing a cluster address, or "".
+        reanalyzes: Whether to reanalyze the recording.
     """
 
     source: SourceOptions = SourceOptions()
@@ -43,10 +46,10 @@ class OpenRequest(Struct, frozen=True):
     link: str = ""
     reanalyzes: bool = False
     activation_token: str = msgspec.field(default_factory=lambda: os.environ.get("XDG_ACTIVATION_TOKEN", ""))
-    """The launcher's permission to take the focus, without which Wayland raises no window."""
+    """The launcher's focus token, which Wayland requires in order to raise a window."""
 
     def encode(self) -> bytes:
-        """Return the request as JSON for another process: with absolute paths, and without the files of secrets."""
+        """Serialize the request as JSON, making paths absolute and omitting the password and token files."""
         source = replace(self.source, password_file=None, token_file=None)
         return msgspec.json.encode(
             msgspec.structs.replace(self, source=source), enc_hook=lambda path: str(path.absolute())
@@ -54,15 +57,15 @@ class OpenRequest(Struct, frozen=True):
 
     @classmethod
     def decode(cls, content: bytes) -> "OpenRequest":
-        """Return the request from its JSON. Raises `msgspec.DecodeError`."""
+        """Parse a request from JSON. Raises `msgspec.DecodeError` on invalid input."""
         return msgspec.json.decode(content, type=cls, dec_hook=lambda kind, value: kind(value))
 
 
 class SingleInstance:
-    """Lets a second start of the app pass its request to the instance that already uses the same data folder.
+    """Local socket that forwards requests from later launches to the running instance.
 
-    Call `forward` first. If it returns True, the running instance has taken the request, and this process can exit.
-    Otherwise call `serve` to receive the requests of later starts, and `close` at shutdown.
+    Call `forward` first. If it returns True, the running instance has accepted the request, and this process can exit.
+    Otherwise call `serve` to receive requests from later launches, and `close` at shutdown.
 
     Args:
         folder: The data folder, which determines the name of the local socket.
@@ -77,8 +80,8 @@ class SingleInstance:
     def forward(self, request: OpenRequest) -> bool:
         """Send `request` to the running instance of the app, and return whether that instance accepted it.
 
-        The call blocks, and waits up to 2 s for a connection. If no instance runs, this process starts to listen, and
-        returns False; then call `serve`. A failure to listen is only logged.
+        Blocks for up to 2 s while connecting. If no instance is running, start listening and return False; the caller
+        should then call `serve`. A failure to listen is only logged.
         """
         for _attempt in range(2):
             socket = QLocalSocket()
@@ -86,11 +89,11 @@ class SingleInstance:
             if socket.waitForConnected(RESPONSE_MS):
                 return _send(socket, request)
             if socket.error() is QLocalSocket.LocalSocketError.ConnectionRefusedError:
-                QLocalServer.removeServer(self._name)  # its process was killed
+                QLocalServer.removeServer(self._name)  # stale socket left by a killed process
             self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             if self._server.listen(self._name):
                 return False
-            # Two programs that start at the same time: the other one was faster, so ask it.
+            # Another process launched at the same time and won the race, so retry forwarding.
         _log.warning("cannot listen for further starts: %s", self._server.errorString())
         return False
 
@@ -103,14 +106,14 @@ class SingleInstance:
         self._accept_connections(accept)
 
     def close(self) -> None:
-        """Accept no more requests, so that the next start is a normal one."""
+        """Stop accepting requests, so that the next launch starts normally."""
         self._server.close()
 
     def _accept_connections(self, accept: Callable[[OpenRequest], object]) -> None:
         while self._server.hasPendingConnections():
             socket = self._server.nextPendingConnection()
             socket.disconnected.connect(partial(_receive, socket, accept))
-            # The other process sends its request only now: after a timeout it has opened it itself.
+            # Signal readiness first, so that a client that timed out and started normally never sends its request.
             socket.write(b"\n")
 
 
@@ -127,7 +130,7 @@ def _receive(socket: QLocalSocket, accept: Callable[[OpenRequest], object]) -> N
     content = bytes(socket.readAll().data())
     socket.deleteLater()
     if not content:
-        return  # the other process did not wait
+        return  # the client timed out
     try:
         request = OpenRequest.decode(content)
     except msgspec.DecodeError as error:
@@ -138,9 +141,10 @@ def _receive(socket: QLocalSocket, accept: Callable[[OpenRequest], object]) -> N
 
 
 def _socket_name(folder: Path) -> str:
-    """Return a socket in the user's data folder, where no other user can create one; on Windows, a pipe.
+    """Return the local socket path, or the pipe name on Windows.
 
-    The host is part of the name because home folders can be shared between machines.
+    The socket is in the user's data directory, where other users cannot create files. The name depends on the hostname
+    because home directories may be shared between machines.
     """
     displays = (os.environ.get(name, "") for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"))
     user = os.environ.get("USERNAME", "") if IS_WINDOWS else str(user_id())

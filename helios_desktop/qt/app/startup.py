@@ -1,4 +1,4 @@
-"""GUI startup and shutdown. Start reading at `run`."""
+"""GUI startup and shutdown. The entry point is `run`."""
 
 import sys
 import tempfile
@@ -36,13 +36,13 @@ from helios_system.tasks import uninterrupted
 
 @dataclass(frozen=True)
 class StartOptions:
-    """How the app is started.
+    """Startup options for the GUI.
 
     Attributes:
-        request: What the command line asks to open.
-        resolve: Returns the cluster that `request` names. It can ask for a password, and raises `ResolveError`.
-        theme: "dark" or "light"; None for the theme in the settings.
-        screenshot: None for a window on the screen.
+        request: The cluster, recording or link given on the command line.
+        resolve: A function that resolves the requested cluster. May prompt for a password or raise `ResolveError`.
+        theme: "dark" or "light", or None for the configured theme.
+        screenshot: Screenshot options, or None to run interactively.
     """
 
     request: OpenRequest
@@ -55,13 +55,13 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
     """Open the window, wait until it is closed, and return the exit code.
 
     Args:
-        start: What to open. If the app is already running, its window opens this instead, and the exit code is 0.
+        start: The startup options. If the app is already running, it handles the request and the exit code is 0.
         opened: Called with the new window before it is shown.
 
     Raises:
-        ScreenshotError: The screenshot cannot be written, or there was an internal error while it was made.
+        ScreenshotError: The screenshot cannot be written, or an internal error occurred while taking it.
         RecordingError: The recording cannot be opened. Without a terminal, the window shows this instead.
-        ResolveError: The cluster cannot be resolved. Without a terminal, only a wrong option is raised.
+        ResolveError: The cluster cannot be resolved. Without a terminal, raised only for invalid options.
     """
     request = start.request
     screenshot = start.screenshot
@@ -123,7 +123,7 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
 
 async def _resolve_cluster(start: StartOptions, host: WindowHost) -> ClusterConfig:
     """Return the configuration of the cluster on the command line, prompting for missing credentials."""
-    # The window covers the terminal, where a question would go unnoticed.
+    # Prompt in the GUI, since the window covers the terminal.
     ask = None if start.screenshot else host.window.questions.ask
     try:
         return await start.resolve(host.saved_clusters, host.secrets, ask)
@@ -143,7 +143,7 @@ def _handle_start_errors(start: StartOptions, window: MainWindow) -> Iterator[No
     except (RecordingError, ResolveError) as error:
         if start.screenshot is not None or has_terminal_stream():
             raise
-        # After a double click, nobody would see why the program has ended.
+        # Without a terminal, the user would not see why the app exited.
         _show_start_error(window, error)
     except DemoError as error:
         _show_start_error(window, error)

@@ -1,4 +1,4 @@
-"""Connects the window to the program: opens and closes clusters and recordings."""
+"""Connect the main window to the cluster manager, and open and close clusters and recordings on its behalf."""
 
 from collections.abc import Awaitable
 from functools import partial
@@ -27,15 +27,15 @@ from helios_system.tasks import Tasks
 
 
 class WindowHost:
-    """Creates `window`, and implements `AppInterface` for it. Call `shut_down` at the end.
+    """`AppInterface` implementation that owns the main window. Call `shut_down` when done.
 
     Args:
-        app: Receives the colours of the theme.
-        program: Opens clusters.
-        session: Its `shown` is kept up to date.
-        layout: Stores the geometry and the layout of the window.
+        app: The Qt application, to which the theme is applied.
+        program: The cluster manager.
+        session: The session, whose `shown` attribute is kept up to date.
+        layout: Storage for the window geometry and layout.
         settings: The user's settings.
-        theme: Overrides the setting until the user chooses a theme; None for no override.
+        theme: An optional theme that overrides the setting until the user chooses another.
     """
 
     def __init__(
@@ -94,15 +94,15 @@ class WindowHost:
             raise DemoError(why_no_demo(error)) from error
 
     async def connect(self, config: ClusterConfig) -> None:
-        """Open a cluster and show it. The window shows whether it can be reached."""
+        """Open a cluster and show it. Connection failures are shown in the GUI rather than raised."""
         fleet = self._program.fleet
 
         if config.begins_history and (replaced := self._navigator.cluster) is not None:
-            await fleet.close(replaced)  # it would go on recording the new cluster
+            await fleet.close(replaced)  # otherwise its journal would keep recording the new cluster
         await self._show(fleet.open(config))
 
     async def reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
-        """Apply new settings to an open cluster. Its history continues."""
+        """Apply new settings to an open cluster, preserving its history."""
         await self._program.fleet.reconfigure(cluster, config)
 
     async def _show(self, opening: Awaitable[OpenCluster]) -> None:
@@ -112,7 +112,7 @@ class WindowHost:
             self._navigator.show(cluster)
 
     def _ask_if_login_is_required(self, monitor: Monitor) -> None:
-        """Open the dialog if the first attempt to connect without credentials is refused."""
+        """Open the sign-in dialog if the first anonymous connection attempt is rejected."""
 
         def check(_observation: Observation, _events: tuple[Event, ...]) -> None:
             connections = [observer.connection for observer in monitor.state.observers.values()]
@@ -128,7 +128,7 @@ class WindowHost:
 
         Args:
             path: The recording or journal.
-            reanalyzes: Analyze the recorded messages again.
+            reanalyzes: Whether to reanalyze the recorded messages.
 
         Raises:
             RecordingError: The file cannot be read.
@@ -152,12 +152,15 @@ class WindowHost:
                 window.show_error(warning)
 
     async def close(self, cluster: OpenCluster) -> None:
-        """Stop monitoring a cluster, and tell the user."""
+        """Stop monitoring a cluster and notify the user."""
         await self._program.fleet.close(cluster)
         self.window.panels.banner.confirm(f"{cluster.shown_config.name} was closed, and is no longer monitored.")
 
     def _follow_navigator(self) -> None:
-        """Tell the session which cluster is live, and show a new message of it once, so that it can be dismissed."""
+        """Record the displayed cluster in the session, show its message, and prompt for login or approval if needed.
+
+        Each message is shown only once, so that it can be dismissed.
+        """
         live = live_of(self._navigator.shown)
         if live is None:
             self._session.shown = None
