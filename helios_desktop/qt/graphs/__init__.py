@@ -1,1 +1,1 @@
-"""The panel of graphs: latency, commits and the lanes of leader, faults and members."""
+"""Graphs panel: time-series plots of latency and other metrics, with lanes for node roles and faults."""

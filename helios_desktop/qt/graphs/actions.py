@@ -1,4 +1,4 @@
-"""What the user can do with graphs: select, copy and save them."""
+"""Menu actions and shortcuts for selecting, copying and saving graphs."""
 
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -25,7 +25,7 @@ from helios_protocol.timestamps import NS
 
 
 class GraphActions:
-    """Installs the context menu and the Copy shortcut on `panel`, and supplies its menu actions and palette entries."""
+    """Context menu, Copy shortcut, menu actions and command palette entries for a `GraphsPanel`."""
 
     def __init__(self, panel: GraphsPanel) -> None:
         self._panel = panel
@@ -38,7 +38,7 @@ class GraphActions:
         copy.activated.connect(self._copy_data)
 
     def create_actions(self) -> Iterator[Action]:
-        """Yield the menu actions: one per graph to show or hide it, two that copy a graph, and one for the range."""
+        """Yield the menu actions for toggling graphs and lanes, copying a graph and setting the time range."""
         panel = self._panel
         graph_action = partial(Action, place=MenuSection.GRAPHS, needs=needs_data)
 
@@ -59,7 +59,7 @@ class GraphActions:
         yield graph_action("graphs.range", "Time range from … to …", self.ask_range)
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
-        """Yield the time ranges, and the graphs that only this source has, such as custom metrics or kinds of RPC."""
+        """Yield command palette entries for time ranges and source-specific graphs, such as custom metrics."""
         panel = self._panel
         if panel.view.source is not None:
             for length_s in LENGTHS_S:
@@ -78,7 +78,7 @@ class GraphActions:
                 title = f"{rpc} {statistic}"
                 yield PaletteEntry(f"graph.latency.{title}", title, "Graphs", run, synonyms="latency rpc")
 
-    # The graph menu
+    # Graph menu
 
     def _open_context_menu(self, at: QPoint) -> None:
         if graph := self._panel.graph_at(QPointF(at)):
@@ -165,7 +165,7 @@ class GraphActions:
     # Time range, copying
 
     def ask_range(self) -> None:
-        """Open the dialog that sets the start and the end of the graphs' time range. Return without waiting."""
+        """Open the custom time range dialog without blocking."""
         panel = self._panel
         start_ns, end_ns = panel.visible_ns()
         RangeDialog(
@@ -178,7 +178,7 @@ class GraphActions:
 
     @property
     def _current(self) -> GraphRow | None:
-        """The graph under the pointer, otherwise the first one."""
+        """The graph under the cursor, falling back to the first graph."""
         panel = self._panel
         pointer = QPointF(panel.mapFromGlobal(QCursor.pos()))
         if graph := panel.graph_at(pointer):
@@ -194,7 +194,7 @@ class GraphActions:
             self.copy_picture(self._current)
 
     def copy_data(self, graph: GraphRow) -> None:
-        """Copy the visible values: a line per time, a column per line of the graph, separated by tabs."""
+        """Copy the visible samples as tab-separated values, with one row per timestamp and one column per series."""
 
         async def copy(make_table: Callable[[], str]) -> None:
             copy_to_clipboard(await in_thread(make_table))
@@ -202,7 +202,7 @@ class GraphActions:
         self._with_table(graph, "\t", lambda make_table: self._panel.tasks.start(copy(make_table)))
 
     def _with_table(self, graph: GraphRow, separator: str, use: Callable[[Callable[[], str]], object]) -> None:
-        """Pass on the function that makes the table, as soon as the whole time range is loaded."""
+        """Once the visible range has loaded, call `use` with a function that formats the graph's data as a table."""
         if self._panel.is_loading:
             has_gone_back = self._panel.view.navigator.begin_loading()
 
@@ -224,7 +224,7 @@ class GraphActions:
         use(partial(graph_table, columns, times, separator, senders))
 
     def copy_picture(self, graph: GraphRow) -> None:
-        """Copy the graph with its time axis, and a caption with the cluster and the time range."""
+        """Copy an image of the graph, captioned with the cluster name and time range."""
         copy_to_clipboard(self._picture(graph))
 
     def _picture(self, graph: GraphRow) -> QImage:
@@ -232,7 +232,7 @@ class GraphActions:
 
         panel = self._panel
         view = panel.view
-        panel.point(None)  # the picture has no pointer to explain another value
+        panel.point(None)  # clear the hover values, since the image shows no cursor
 
         times = clock_style(view.times)
         start_ns, end_ns = panel.visible_ns()

@@ -1,4 +1,4 @@
-"""Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the legends."""
+"""Canvas widget that lays out and draws the lanes, graphs, legends and time axis."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
@@ -56,36 +56,36 @@ if TYPE_CHECKING:
     from helios_desktop.qt.graphs.stack import GraphStack
 
 _OTHERS_SHARE: Final = 0.5
-"""The graphs below the first one have this share of the average height."""
+"""Height of each graph after the first, as a fraction of the average graph height."""
 _GOOD_PLOT_PX: Final = 500
 _MIN_PLOT_PX: Final = 200
-"""A narrower plot gets the room of the names."""
+"""Minimum plot width. Below this, the plot takes space from the legends."""
 _NODE_LANES: Final = "node_lanes"
 _MAX_NODE_LANES: Final = 14
 _REDRAW_NS: Final = 900_000_000
-"""Values come once per second, so drawing more often would only cost time."""
+"""Minimum redraw interval. Samples arrive once per second, so redrawing faster gains nothing."""
 _STABLE_REDRAW_NS: Final = 4_900_000_000
-"""This is the time between two statuses of a node."""
+"""Maximum redraw interval, roughly the time between a node's status messages."""
 _STABLE_STEPS: Final = 60
-"""While the cluster is calm, the graphs are still drawn at least this many times per visible range."""
+"""Minimum number of redraws per visible time span while the cluster is stable."""
 _MAX_PLOT_AGE_NS: Final = 30 * NS
-"""A long range is plotted at least this often, even if it has not moved by a whole pixel."""
+"""Maximum interval between replots, even if the graph has scrolled by less than a pixel."""
 
 
 class GraphCanvas(QWidget):
-    """Shows the cluster of the view in the time range `range`.
+    """Widget that plots the displayed cluster's data over the visible time range.
 
     The parent assigns space with `set_heights`. The canvas emits `heights_changed` when it needs a different amount.
 
     Args:
-        view: Supplies the cluster and the selected time.
-        settings: Stores the selected graphs and the length of the time range.
-        tasks: Runs the loading of recorded samples.
+        view: The shared view state.
+        settings: Storage for the graph selection and the time range preset.
+        tasks: The task group for loading recorded samples.
     """
 
     heights_changed = Signal()
     updated = Signal()
-    """`data` is new, or other graphs are shown."""
+    """Emitted when `data` or the set of visible graphs changes."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -94,7 +94,7 @@ class GraphCanvas(QWidget):
         self._settings = settings
 
         self.range = VisibleRange(view, settings, self._first_s)
-        self.range.setParent(self)  # so that its connections to functions end with the canvas
+        self.range.setParent(self)  # ties its signal connections to the canvas's lifetime
         self.selection = GraphSelection(standard_graphs(), settings)
         self.shown = VisibleGraphs(view, self.selection, self)
         self.labels = PlotLabels(view, self.selection, self)
@@ -102,17 +102,17 @@ class GraphCanvas(QWidget):
         self.stack: GraphStack | None = None
         self._loader = SampleLoader(tasks, self.redraw)
 
-        # What the timeline supplies
+        # Data from the timeline
         self.notes: Sequence[Note] = ()
         self._periods: Sequence[Row] = ()
         self._faults: Sequence[FaultBar] = ()
         self._rises: Sequence[FaultBar] = ()
         self._unusual: Sequence[RangeS] = ()
 
-        # What was last drawn
+        # State of the last draw
         self.scale = TimeScale(0, NS, 1)
         self.data = VisibleData((), self.scale, 0, view.latest)
-        """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
+        """Input data of the last draw. Pass it to `GraphRow.update` to compute other graphs."""
         self._style = GraphStyle(
             theme=view.theme,
             dimensions=self._dimensions,
@@ -128,10 +128,10 @@ class GraphCanvas(QWidget):
         self._plotted_ns = 0
         self._is_stale = False
 
-        # The layout
+        # Layout
         self.gutter = 0
         self.lanes_room_px = 0
-        """The height that the graphs can spare for lanes. The parent sets it before it reads `lanes_px`."""
+        """Height available for lanes. The parent sets this before reading `lanes_px`."""
         self.lanes_gap_px = 0
         """The space between the lanes and the first graph's title, also set by the parent."""
         self._graph_px = 100
@@ -140,10 +140,10 @@ class GraphCanvas(QWidget):
         self._graph_count = 0
         self._last_layout: object = None
 
-        # The pointer and the selected time
+        # Cursor and selected time
         self.pointed_ns: int | None = None
         self._is_hovered = False
-        self._held_ns: int | None = None  # where the axis ends while a time is selected
+        self._held_ns: int | None = None  # frozen end of the axis while a time is selected
 
         self.shown.changed.connect(self.heights_changed)
         self.shown.changed.connect(self.redraw)
@@ -157,10 +157,10 @@ class GraphCanvas(QWidget):
         view.time_changed.connect(self._show_card_state)
         view.incident_changed.connect(self.redraw)
 
-    # Which graphs
+    # Graph selection
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
-        """Store what the latency graph shows, and redraw it with all its lines.
+        """Set and persist the latency graph's RPC type and statistic, and redraw it with all lines visible.
 
         Args:
             rpc: A key of `selection.latencies`, such as "append_entries".
@@ -171,7 +171,7 @@ class GraphCanvas(QWidget):
         self.redraw()
 
     def zoom_to(self, since_ns: EpochNs, until_ns: EpochNs) -> None:
-        """Show the time range of an incident, moved so that it does not end after the data."""
+        """Zoom to an incident's time range, shifted if necessary to stay within the data."""
         excess_ns = max(0, until_ns - self.view.end_ns - NS)
         recording = self.view.replay or self._loader
         first_ns = min(recording.first_ns or 0, self.pinned_ns or since_ns)
@@ -197,7 +197,7 @@ class GraphCanvas(QWidget):
 
         Args:
             graphs: The maximum number of graphs to show.
-            graph_px: The average height of a plot, without its title. The first plot is higher than the others.
+            graph_px: The average height of a plot, without its title. The first plot is taller than the others.
         """
         self.shown.limit = graphs
         self._graph_px = graph_px
@@ -210,21 +210,21 @@ class GraphCanvas(QWidget):
         return self.shown.in_view
 
     def enlarge(self, key: str | None) -> None:
-        """Let one graph fill the space of all graphs, and take the keyboard focus.
+        """Expand one graph to fill the graph area, and take the keyboard focus.
 
         Args:
-            key: The `GraphDefinition.key` of a shown graph, such as "latency"; None shows all graphs again.
+            key: The `GraphDefinition.key` of a shown graph, such as "latency", or None to show all graphs.
         """
         self.view.navigator.enlarge(key)
         self.setFocus()
 
     @property
     def axis_area(self) -> QRectF:
-        """The rectangle of the time axis in canvas coordinates, including the time zone's label at its left."""
+        """Time axis rectangle in canvas coordinates, including the time zone label on its left."""
         return QRectF(0, self.height() - AXIS_PX, self.gutter + self._plot_px, AXIS_PX)
 
     def _gutter_px(self) -> int:
-        """Return the room at the left, for the value axes, the time zone and the names of the lanes."""
+        """Return the width of the left gutter, which holds the value axes, time zone label and lane names."""
         view = self.view
         dimensions = self._dimensions
         name_widths = (
@@ -249,7 +249,7 @@ class GraphCanvas(QWidget):
         latency = self.selection.graphs[LATENCY]
         lines = latency.definition.lines(series_keys(latency.data.periods), latency.data.state)
         statistics = [line.name for line in lines if not line.is_member]
-        # Senders outside the visible range count too, because that range depends on this width.
+        # Include senders outside the visible range, because the range itself depends on this width.
         senders = set(map(names.of, {node for _since_s, node in latency.senders if node}))
 
         full_names = ["cluster", *self.view.latest.members, *(line.name for line in lines)]
@@ -260,7 +260,7 @@ class GraphCanvas(QWidget):
         widest_px = max(measure_text(text, font_px) for text in texts)
         needed_px = table_px(widest_px, self.graphs, font_px) + NAME_GAP_PX
 
-        # Only the names of nodes can be shortened.
+        # Only node names can be abbreviated.
         prefix = "node10 " if len(senders) > 1 else ""
         uncut_texts = ("node10", *(prefix + statistic for statistic in statistics))
         uncut_px = max(measure_text(text, font_px) for text in uncut_texts)
@@ -273,17 +273,17 @@ class GraphCanvas(QWidget):
     # Data
 
     def visible_ns(self) -> RangeNs:
-        """Return start and end of the visible time range. The end is not included."""
+        """Return the visible time range as a half-open interval."""
         return self.scale.since_ns, self.scale.until_ns + 1
 
     @property
     def known_s(self) -> RangeS:
-        """The time of the first data and of the last, in seconds since the epoch."""
+        """Time range of the available data, in epoch seconds."""
         return self._first_s(), self.view.end_ns / NS
 
     @property
     def is_loading(self) -> bool:
-        """Whether the visible range is still being read, or is not drawn yet."""
+        """Whether the visible range is still loading or waiting to be drawn."""
         return self._loader.is_loading or self._is_stale
 
     def close_files(self) -> None:
@@ -291,15 +291,15 @@ class GraphCanvas(QWidget):
         self._loader.close()
 
     def refresh(self) -> None:
-        """Draw what changed, at most once per second, and more rarely for a calm cluster or a long range."""
+        """Redraw if needed, at most once per second and less often for a stable cluster or a long range."""
         view = self.view
-        # Behind the enlarged timeline nothing is painted, but the top bar and saved files still use range and data.
+        # Keep updating while the enlarged timeline hides the graphs: the top bar and exports use the range and data.
         is_needed = self.isVisible() or view.nav_state.is_timeline_enlarged
         if not is_needed or view.source is None:
             return
 
         period_ns = _REDRAW_NS
-        # The nodes show their lag too, and the two values must agree.
+        # Slow down only while the lag is unchanged, so that the graph agrees with the node cards.
         if _lags(view.latest) == _lags(self.data.state):
             steps = _STABLE_STEPS if view.is_stable else max(1, round(self.scale.width_px))
             period_ns = max(period_ns, min(_STABLE_REDRAW_NS, self.scale.span_ns // steps))
@@ -313,18 +313,18 @@ class GraphCanvas(QWidget):
             self._show_card_state()
 
     def redraw(self) -> None:
-        """Schedule a redraw before the next paint, without the rate limit of `refresh`. Several calls draw once."""
+        """Schedule a redraw before the next paint, bypassing the `refresh` rate limit. Calls are coalesced."""
         self._is_stale = True
         QCoreApplication.postEvent(self, QEvent(QEvent.Type.LayoutRequest))  # Qt delivers it before it paints
 
     def event(self, event: QEvent) -> bool:
-        """Carry out a pending `redraw` before a layout or input event, because input acts on what is drawn."""
+        """Flush any pending redraw before layout and input events, so that hit testing uses current geometry."""
         if (event.type() is QEvent.Type.LayoutRequest or event.isInputEvent()) and self._is_stale:
             self.refresh()
         return super().event(event)
 
     def show_rows(self, notes: Sequence[Note], periods: Sequence[Row]) -> None:
-        """Mark the notes and the faults of the timeline. `periods` is the result of `Timeline.periods`."""
+        """Overlay the timeline's notes and faults on the graphs. `periods` is the result of `Timeline.periods`."""
         if (notes, periods) == (self.notes, self._periods):
             return
 
@@ -338,11 +338,11 @@ class GraphCanvas(QWidget):
         if needs_redraw:
             self.redraw()
 
-    # The visible range, the selected time and the pointer
+    # Visible range, selected time and cursor
 
     @property
     def pinned_ns(self) -> EpochNs | None:
-        """The time that the user has selected; None if no time is selected."""
+        """The user-selected time, if any."""
         return self.view.navigator.selected_ns
 
     def _follow(self, before: NavigationState) -> None:
@@ -355,7 +355,7 @@ class GraphCanvas(QWidget):
             self._show_selected_time()
 
     def _show_selected_time(self) -> None:
-        """Hold the axis while a time is selected, and bring that time into view."""
+        """Freeze the axis while a time is selected, and bring that time into view."""
         at_ns = self.pinned_ns
         is_drawn = self._held_ns is not None and self.visible_time(at_ns) and not self._is_stale
         if at_ns is None:
@@ -363,7 +363,7 @@ class GraphCanvas(QWidget):
         else:
             self._held_ns = max(at_ns, self._held_ns or self._drawn_ns)
 
-        if is_drawn:  # only the line and the values move
+        if is_drawn:  # only the marker line and the values need updating
             self.show_values_at(self.pointed_ns)
             self._describe()
         else:
@@ -381,7 +381,7 @@ class GraphCanvas(QWidget):
         return self.range.visible(end_ns, width)
 
     def _holds_still(self) -> bool:
-        """Return whether the time axis keeps its scale: the pointer is over it, and only new values have arrived."""
+        """Return whether to keep the time axis scale, which is the case while hovering unless the layout changed."""
         view = self.view
         keys = [graph.definition.key for graph in self.graphs]
         previous_layout = self._last_layout
@@ -397,7 +397,7 @@ class GraphCanvas(QWidget):
         return self._is_hovered and self._last_layout == previous_layout
 
     def visible_time(self, at_ns: EpochNs | None) -> EpochNs | None:
-        """Return `at_ns` if it is in the visible range, including both ends; otherwise None."""
+        """Return `at_ns` if it is within the visible range (inclusive), or None otherwise."""
         return at_ns if at_ns is not None and self.scale.since_ns <= at_ns <= self.scale.until_ns else None
 
     @property
@@ -405,10 +405,10 @@ class GraphCanvas(QWidget):
         return self.pointed_ns or self.visible_time(self.pinned_ns)
 
     def show_values_at(self, at_ns: EpochNs | None) -> None:
-        """Move the pointer line to a time, and show the values at that time in the legends.
+        """Move the cursor line to a time, and show the values at that time in the legends.
 
         Args:
-            at_ns: The time; None returns to the selected or latest values.
+            at_ns: The time to show, or None for the selected or latest values.
         """
         self.pointed_ns = at_ns
         for graph in self.graphs:
@@ -475,7 +475,7 @@ class GraphCanvas(QWidget):
         keys = series_keys(periods)
         self.selection.update_source(periods, self.scale, view.latest, source.config.saved_id or source.config.name)
 
-        # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
+        # Per-node series come from the leader's follower data. If there are none, fall back to cluster-wide graphs.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
         follower = view.node if has_graphs and view.node != view.latest_health.leader else None
 
@@ -491,10 +491,10 @@ class GraphCanvas(QWidget):
         self._style = self._style_of(periods)
         self._update_graphs()
 
-        self.gutter = max(self._gutter_px(), self.gutter if is_still else 0)  # a label that is cut is a wrong number
+        self.gutter = max(self._gutter_px(), self.gutter if is_still else 0)  # clipped labels would be misread
         if not is_still:
             self._names_px = self._legends_px()
-        if self._plot_px != width:  # other names or labels need another width
+        if self._plot_px != width:  # new names or labels changed the available width
             self.redraw()
 
         self._describe()
@@ -503,7 +503,7 @@ class GraphCanvas(QWidget):
         self.updated.emit()
 
     def _update_graphs(self) -> None:
-        """Compute the graphs from `data`. If several are empty for the same reason, only the first gives the reason."""
+        """Recompute the graphs from `data`. If several have the same placeholder, only the first shows it."""
         placeholders: set[str] = set()
         for graph in self.graphs:
             graph.isolated = self.view.nav_state.isolated.get(graph.definition.key)
@@ -516,7 +516,7 @@ class GraphCanvas(QWidget):
 
     def _describe(self) -> None:
         text = "; ".join(graph.text for graph in self.graphs)
-        # A screen reader says each change of the widget with the focus. At a selected time, the values stand still.
+        # Screen readers announce every change to the focused widget, so skip live updates while it has focus.
         is_being_read = self.hasFocus() and self.pinned_ns is None and self.accessibleDescription()
         if text != self.accessibleDescription() and not is_being_read:
             self.setAccessibleDescription(text)
@@ -568,7 +568,7 @@ class GraphCanvas(QWidget):
         if self.stack is None:
             return
 
-        # The graphs below the first one get their share, as far as the first one can spare it.
+        # Give the other graphs their share of the height, unless that makes the first graph too short.
         graphs = self.graphs
         share_px = max(MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE))
         spare_px = (len(graphs) * self._graph_px - FIRST_GRAPH_PX) // max(1, len(graphs) - 1)
@@ -593,7 +593,7 @@ class GraphCanvas(QWidget):
 
     def _show_card_state(self) -> None:
         self._fill_tables()
-        # Like the cards, the list keeps its values until the state has arrived. It is a third of the cost of a step.
+        # Like the cards, the graph list keeps its old values while loading. Updating it is a third of a seek's cost.
         if not (self.view.is_loading or self._is_stale):
             self.data = self.data._replace(card_state=self._card_state)
             self.updated.emit()
@@ -617,7 +617,7 @@ class GraphCanvas(QWidget):
     # Drawing
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw what is around the plots."""
+        """Paint the background, lanes, time labels and focus frame."""
         with QPainter(self) as painter:
             self._paint(painter)
 
@@ -643,23 +643,23 @@ class GraphCanvas(QWidget):
 
     @property
     def _nodes(self) -> list[str]:
-        """The present nodes, and the former nodes of the visible range."""
+        """Current nodes, plus former nodes that appear in the visible range."""
         return sorted_names({*self.view.latest.nodes, *self.lanes.nodes})
 
     def has_node_lanes(self) -> bool:
-        """Return whether each node has a lane: as the user has chosen, or else if `lanes_room_px` is enough."""
+        """Return whether to show one lane per node. Without a user preference, this depends on the available height."""
         max_lanes = min((self.lanes_room_px - self.lanes_gap_px) // self._dimensions.lane, _MAX_NODE_LANES)
         has_room = len(self._nodes) <= max(max_lanes, SUMMARY_LANES)
         return bool(self._settings.value(_NODE_LANES, has_room, bool))
 
     def toggle_node_lanes(self) -> None:
-        """Switch between a lane per node and the lanes *Leader* and *Faults*, and remember that."""
+        """Toggle between per-node lanes and the *Leader* and *Faults* summary lanes, and persist the choice."""
         self._settings.setValue(_NODE_LANES, not self.has_node_lanes())
         self.redraw()
 
     @property
     def node_lanes(self) -> Sequence[str]:
-        """The nodes that have a lane; empty if the lanes are *Leader* and *Faults*."""
+        """Nodes that have their own lane. Empty when the summary lanes are shown."""
         if not self.has_node_lanes():
             return []
         return self._nodes[:_MAX_NODE_LANES]
@@ -679,12 +679,12 @@ class GraphCanvas(QWidget):
         self.stack.axis.avoid([flag.place.adjusted(-4, 0, 4, 0) for flag in self.flags])
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Draw for the new size."""
+        """Redraw at the new size."""
         super().resizeEvent(event)
         self.redraw()
 
     def showEvent(self, event: QShowEvent) -> None:
-        """Draw what changed while the graphs were hidden."""
+        """Redraw to pick up changes made while hidden."""
         super().showEvent(event)
         self.redraw()
 

@@ -1,4 +1,4 @@
-"""The time axis below the graphs. It needs pyqtgraph, so it is imported after the first paint."""
+"""Time axis for the graphs. Imported lazily because it depends on pyqtgraph."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -15,15 +15,15 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_protocol.timestamps import NS, EpochNs
 
 _ROOM_DIGITS: Final = 18
-"""Ticks are at least this many digits apart, unless the axis then has room for fewer than `_WANTED_TICKS`."""
+"""Preferred tick spacing in digit widths. Reduced if fewer than `_WANTED_TICKS` would fit."""
 _WANTED_TICKS: Final = 6
 _MIN_DIGITS: Final = 7
 
 
 class DateAxis(pg.AxisItem):
-    """The time axis of `box`, with the same ticks as in the report.
+    """Time axis linked to `box`, with the same ticks as the graphs in reports.
 
-    pyqtgraph's `DateAxisItem` is not used, because it knows only one UTC offset.
+    pyqtgraph's `DateAxisItem` is not used, because it supports only a fixed UTC offset.
     """
 
     def __init__(self, box: pg.ViewBox) -> None:
@@ -42,9 +42,9 @@ class DateAxis(pg.AxisItem):
         """Place and style the axis.
 
         Args:
-            area: The place of the axis, in scene coordinates.
-            style: Supplies the time format, the font size and the colour.
-            now_ns: The time from which relative labels count back.
+            area: The axis rectangle, in scene coordinates.
+            style: The time format, font size and colour.
+            now_ns: The reference time for relative labels.
         """
         self._times = style.times
         self._now_s = now_ns / NS
@@ -61,12 +61,12 @@ class DateAxis(pg.AxisItem):
         self.setGeometry(area)
 
     def mouseClickEvent(self, event: Any) -> None:
-        """Ignore a single click. A double click goes to the linked box, as a drag and the wheel do."""
+        """Forward double clicks to the linked view box, like drag and wheel events. Ignore single clicks."""
         if event.double():
             super().mouseClickEvent(event)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
 
     def avoid(self, covered: Sequence[QRectF]) -> None:
-        """Leave out the labels that touch these areas of the scene."""
+        """Hide tick labels that overlap the given scene rectangles."""
         self._covered = [self.mapRectFromScene(area) for area in covered]
         invalidate_axis(self)
 
@@ -77,11 +77,11 @@ class DateAxis(pg.AxisItem):
         return [(room_s, list(self._labels))]
 
     def tickStrings(self, values: Sequence[float], _scale: float, _spacing: float) -> list[str]:
-        """Return the labels of the last `tickValues`."""
+        """Return the labels computed by the last `tickValues` call."""
         return [self._labels[at_s] for at_s in values]
 
     def drawPicture(self, painter: QPainter, line: Any, _ticks: Any, labels: Any) -> None:
-        """Draw the labels that are not covered, and do not touch the previous one."""
+        """Draw the tick labels, skipping any that overlap a covered area or an earlier label."""
         visible_labels = []
         used_areas = list(self._covered)
         for area, flags, text in labels:

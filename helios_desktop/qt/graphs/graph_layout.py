@@ -1,4 +1,4 @@
-"""The place, the colours and the ticks of a graph. It needs no pyqtgraph."""
+"""Graph geometry, styling and axis ticks. Does not import pyqtgraph."""
 
 import math
 from collections.abc import Mapping, Sequence
@@ -21,25 +21,25 @@ from helios_protocol.timestamps import EpochNs
 
 AXIS_PX: Final = 20
 GAP_PX: Final = 12
-"""This is the distance between two plots."""
+"""Vertical gap between plots."""
 NAME_GAP_PX: Final = 10
 MIN_GRAPH_PX: Final = 60
 FIRST_GRAPH_PX: Final = 180
 OTHER_GRAPH_PX: Final = 36
-"""A further graph is only shown if the first, usually the latency, keeps its height, and this much is left."""
+"""Minimum height of each additional graph. It is shown only if it fits without shrinking the first graph."""
 TITLE_PX: Final = 22
-"""This is the height of the line above each plot."""
+"""Height of the title row above each plot."""
 MIN_BAND_PX: Final = 3.0
-"""Even the shortest outage or gap is drawn this wide."""
+"""Minimum drawn width of an outage or gap."""
 _PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}
 
 
 class Marker(NamedTuple):
-    """A vertical line across the plots: a step of the incident in the side panel, or a note.
+    """A vertical line across the plots that marks a note or a key moment of the opened incident.
 
     Attributes:
-        text: The tool tip of the line.
-        is_note: The line marks a note, and is dashed.
+        text: The tooltip text.
+        is_note: Whether the marker is for a note, in which case it is dashed.
     """
 
     at_ns: EpochNs
@@ -48,18 +48,18 @@ class Marker(NamedTuple):
 
 
 class GraphStyle(NamedTuple):
-    """What all graphs of a window are drawn with.
+    """Styling and overlays shared by all graphs in a window.
 
     Attributes:
-        theme: The colours of the window.
-        dimensions: The sizes for the width of the window.
+        theme: The colour theme.
+        dimensions: Font and layout sizes for the current window width.
         times: The time format.
-        names: The short names of the members.
+        names: Abbreviated member names.
         colours: Colour and stroke by node ID.
-        bands: The outages and times without data, which are shaded.
-        markers: The vertical lines across all plots.
+        bands: Shaded regions for outages and data gaps.
+        markers: Vertical lines across all plots.
         faults: The visible faults and outages.
-        rises: The large rises in latency, which are shaded like lesser faults.
+        rises: Latency spikes, which are shaded like non-critical faults.
     """
 
     theme: Theme
@@ -73,7 +73,7 @@ class GraphStyle(NamedTuple):
     rises: Sequence[FaultBar] = ()
 
     def colour_of(self, node: str) -> QColor:
-        """Return the colour of the member with the ID `node`, as on its card; the accent colour for an unknown ID."""
+        """Return a node's colour, matching its card, or the accent colour if the node is unknown."""
         member = self.colours.get(node)
         if member is None:
             return self.theme.accent
@@ -81,7 +81,7 @@ class GraphStyle(NamedTuple):
 
 
 class GraphLayout:
-    """A graph with its place on the canvas.
+    """A graph together with its canvas position and style.
 
     Args:
         graph: The lines and their values.
@@ -123,7 +123,7 @@ class GraphLayout:
 
 
 def ticks_px(graph: GraphRow, dimensions: Dimensions) -> int:
-    """Return the width of the value axis in pixels. It always fits `1 000 ms`, so that the plots rarely move."""
+    """Return the value axis width in pixels, reserving space for `1 000 ms` to minimize layout shifts."""
     texts = ["0\N{NO-BREAK SPACE}" + latency_text(100)]
     if graph.lines:
         texts += (text for _share, text in graph.axis.ticks(graph.definition.quantity.tick))

@@ -1,4 +1,4 @@
-"""The lists *Custom metrics* and *More graphs*: the values of further graphs, which a click adds or removes."""
+"""The *Custom metrics* and *More graphs* lists, which preview available graphs and let the user toggle them."""
 
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -42,12 +42,12 @@ from helios_protocol.topics import Topic
 
 _METRICS_OFF: Final = "Custom metrics are turned off"
 _FILTER_FROM: Final = 12
-"""A list with this many metrics gets a field to filter it."""
+"""Minimum number of metrics for showing the filter field."""
 _NAME, _SPARKLINE, _VALUE, _NOTE, _SIGN = range(5)
 
 
 class ListedGraph(NamedTuple):
-    """A row of `GraphList`: a graph with its key in `GraphSelection.graphs`, or a heading, whose key is ""."""
+    """A `GraphList` row. `key` is a key of `GraphSelection.graphs`, or "" for a heading."""
 
     key: str
     title: str
@@ -56,11 +56,11 @@ class ListedGraph(NamedTuple):
 def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedGraph]:
     """Return the rows of *Custom metrics* and *More graphs*, with their headings.
 
-    The latency and the commit rate are listed only while they are not in view, and last, so that no row moves.
+    The latency and commit rate graphs are listed only while hidden. They come last so that other rows do not shift.
 
     Args:
-        panel: The panel with the graphs.
-        words: List only the graphs whose titles contain all of these, which must be in lower case.
+        panel: The graphs panel.
+        words: Lower-case search terms that must all appear in a graph's title.
     """
     keys = series_keys(panel.data.periods)
     default_keys = (panel.selection.latency, COMMIT_RATE)
@@ -110,7 +110,7 @@ def _has_data(panel: GraphsPanel, key: str, keys: set[SeriesKey]) -> bool:
 
 
 def _past_text(panel: GraphsPanel) -> str:
-    """Return the time of the listed values unless they are the latest, otherwise ""."""
+    """Return the "Values at …" caption for historical values, or "" if the latest values are shown."""
     until_ns = panel.data.scale.until_ns
     now_ns = panel.data.now_ns
     if selected_ns := panel.visible_time(panel.pinned_ns):
@@ -125,8 +125,7 @@ def _past_text(panel: GraphsPanel) -> str:
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
     """Hide the graph with this `GraphDefinition.key` if it is visible, otherwise show it at the bottom.
 
-    Without room, the graph takes the place of the last visible graph. The only selected graph cannot be
-    hidden.
+    If there is no space, it replaces the last visible graph. The last remaining graph cannot be hidden.
     """
     if _is_in_view(panel, key):
         panel.shown.toggle(key)
@@ -140,7 +139,7 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
 
 
 def offered_graphs(panel: GraphsPanel, keys: Sequence[str]) -> dict[str, str]:
-    """Return the titles, by key, of those of an incident's graphs that have data and are not in view."""
+    """Return `{key: title}` for the graphs in `keys` that have data but are not currently visible."""
     titles = panel.selection.titles
     series = series_keys(panel.data.periods)
     hidden_keys = (key for key in panel.selection.available(keys) if not _is_in_view(panel, key))
@@ -148,10 +147,10 @@ def offered_graphs(panel: GraphsPanel, keys: Sequence[str]) -> dict[str, str]:
 
 
 def show_latency(panel: GraphsPanel, rpc: str, statistic: str) -> None:
-    """Choose what the latency graph plots, store that choice, and show the graph if it is not in view.
+    """Set and persist the latency graph's RPC type and statistic, and make sure that the graph is visible.
 
     Args:
-        panel: The panel with the graphs.
+        panel: The graphs panel.
         rpc: The kind of Raft RPC, such as "append_entries": a key of `panel.selection.latencies`.
         statistic: One of `panel.selection.latencies[rpc]`, such as "p99".
     """
@@ -165,7 +164,7 @@ def _is_in_view(panel: GraphsPanel, key: str) -> bool:
 
 
 def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
-    """Return `listed_graphs` as a menu, for a window without room for the list. It is deleted when it closes."""
+    """Build a menu from `listed_graphs`, for windows too small for the list. The menu is deleted on close."""
     menu = QMenu(parent)
     menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
     if when := _past_text(panel):
@@ -208,13 +207,13 @@ def _item_of(row: ListedGraph) -> QTreeWidgetItem:
 
 
 class GraphList(QTreeWidget):
-    """Lists the custom metrics and further graphs of `panel`, each with a sparkline and its value.
+    """List of custom metrics and other available graphs, each with a sparkline and its value.
 
-    A click or Enter adds the graph of a row, or removes it. "Turned off" leads to the subscriptions.
+    Clicking a row or pressing Enter toggles its graph. Clicking "Turned off" opens the subscription controls.
 
     Attributes:
-        filter: The field above a long list.
-        pane: Holds the field and the list. Put this widget into the layout.
+        filter: The filter field, shown above long lists.
+        pane: The container for the filter field and the list. Add this widget to the layout.
     """
 
     def __init__(self, panel: GraphsPanel) -> None:
@@ -227,7 +226,7 @@ class GraphList(QTreeWidget):
         self.setRootIsDecorated(False)
         self.setUniformRowHeights(True)
         self.setAllColumnsShowFocus(True)
-        self.setTextElideMode(Qt.TextElideMode.ElideMiddle)  # names can differ only in the labels at their end
+        self.setTextElideMode(Qt.TextElideMode.ElideMiddle)  # names may differ only in their trailing labels
         self.setSelectionMode(QAbstractItemView.SelectionMode.NoSelection)
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
@@ -269,7 +268,7 @@ class GraphList(QTreeWidget):
             self._show_rows(rows)
         self._show_values()
 
-        # A name says more than its sparkline, so the sparklines only get the room that is left.
+        # Names take priority, so sparklines get only the remaining width.
         names = [row.title for row in self.rows if row.key]
         names_px = max(map(self.fontMetrics().horizontalAdvance, names), default=0) + self.fontMetrics().height()
         values_px = sum(map(self.columnWidth, (_VALUE, _NOTE, _SIGN)))
@@ -278,11 +277,11 @@ class GraphList(QTreeWidget):
         self.setColumnHidden(_SPARKLINE, spare_px < COLUMNS // 2)
 
     def _show_rows(self, rows: Sequence[ListedGraph]) -> None:
-        """Replace the rows, and keep the current one and the scroll position."""
+        """Replace the rows, preserving the current row and scroll position."""
         current = next((row for row, item in self.rows.items() if item is self.currentItem()), None)
         position = self.verticalScrollBar().value()
 
-        # This comes first: a scroll bar that comes or goes resizes the list, which calls `_refresh` again.
+        # Set this first: showing or hiding the scroll bar resizes the list, which re-enters `_refresh`.
         self.rows = {row: _item_of(row) for row in rows}
         self.clear()
         self.addTopLevelItems(list(self.rows.values()))
@@ -291,11 +290,11 @@ class GraphList(QTreeWidget):
 
         if current in self.rows:
             self.setCurrentItem(self.rows[current])
-        self.doItemsLayout()  # or the scroll bar returns later, and `resizeEvent` scrolls to the current row
+        self.doItemsLayout()  # otherwise the scroll bar reappears later and `resizeEvent` scrolls the list
         self.verticalScrollBar().setValue(position)
 
     def _show_values(self) -> None:
-        """Fill only the rows in view, because there can be over a hundred."""
+        """Update the values of the visible rows only, since there may be over a hundred rows."""
         panel = self._panel
         theme = panel.view.theme
         keys = series_keys(panel.data.periods)
@@ -331,7 +330,7 @@ class GraphList(QTreeWidget):
             toggle_in_view(self._panel, row.key)
 
     def showEvent(self, event: QShowEvent) -> None:
-        """Show what changed while it was hidden."""
+        """Refresh to pick up changes made while hidden."""
         super().showEvent(event)
         self._refresh()
 
@@ -346,7 +345,7 @@ class GraphList(QTreeWidget):
         """Ignore the second click, which would undo the first."""
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Add or remove the graph of the current row."""
+        """Toggle the current row's graph on Enter or Space."""
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space) and self.currentIndex().isValid():
             self._activate(self.currentIndex())
         else:
@@ -354,7 +353,7 @@ class GraphList(QTreeWidget):
 
 
 class _Sparkline(QStyledItemDelegate):
-    """Draws the `GraphOverview.sparkline` in the user role of a cell."""
+    """Delegate that draws the `GraphOverview.sparkline` stored in a cell's `UserRole`."""
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
         super().paint(painter, option, index)
@@ -371,7 +370,7 @@ class _Sparkline(QStyledItemDelegate):
             samples=zip(columns.tolist(), values.tolist(), strict=True),
             breaks=columns_after_gaps.tolist(),
             span=(0, COLUMNS - 1),
-            # A steady value is a line in the middle, and not at the top.
+            # Scale so that a constant value is drawn mid-height rather than at the top.
             top=max(float(values.max()), 2 * median(values)),
             pen=QPen(theme_of(option.widget).text_tertiary, 1),
         )

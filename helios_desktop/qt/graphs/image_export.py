@@ -1,4 +1,4 @@
-"""A graph as a picture. It needs pyqtgraph, so it is imported when one is asked for."""
+"""Render a graph to an image. Imported lazily because it depends on pyqtgraph."""
 
 from PySide6.QtCore import QPoint, QRect, QSize, Qt
 from PySide6.QtGui import QImage, QPainter, QRegion
@@ -11,13 +11,13 @@ from helios_desktop.qt.widgets.painting import draw_text
 
 
 def graph_picture(original: GraphLayout, title: GraphTitle, table: QWidget, caption: str) -> QImage:
-    """Return a graph with its legend, a time axis and a caption, in the resolution of the screen.
+    """Render a graph with its legend, time axis and caption at screen resolution.
 
     Args:
-        original: The graph as it is on the canvas.
-        title: The graph's title. Its menu button is left out.
-        table: The graph's `LegendTable`. It is left out if it is hidden.
-        caption: The line below the time axis.
+        original: The graph as laid out on the canvas.
+        title: The graph's title. Its menu button is omitted.
+        table: The graph's `LegendTable`. Omitted if hidden.
+        caption: The text below the time axis.
     """
     style = original.style
     data = original.graph.data

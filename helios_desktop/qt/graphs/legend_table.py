@@ -1,4 +1,4 @@
-"""The table at the right of a graph: the value of each line, its usual value, and its peak."""
+"""Graph legend table with each line's current, typical and peak values."""
 
 import math
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ from helios_desktop.qt.widgets.painting import fit_name, measure_text
 _STROKE_PX: Final = 14
 _STROKE_ROOM_PX: Final = _STROKE_PX + 4
 _COLUMNS: Final = ("at 00:00", "000000", "000000")
-"""The columns of values have room for these texts at least."""
+"""Sample strings that determine the minimum widths of the value columns."""
 _NAME, _VALUE, _USUAL, _PEAK = range(4)
 _PADDING_PX: Final = 9
 _SCROLL_BAR_PX: Final = 6
@@ -26,7 +26,7 @@ _BOLD: Final = QFont.Weight.DemiBold
 
 
 def _values_px(font_px: int) -> list[int]:
-    """Return the widths of the columns after the names."""
+    """Return the minimum widths of the value columns."""
     return [round(measure_text(text, font_px)) + _PADDING_PX for text in _COLUMNS]
 
 
@@ -34,7 +34,7 @@ def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int) -> int:
     """Return the width that the legends need. It assumes typical values, so it does not change with each sample.
 
     Args:
-        name_px: The width of the longest name of a line.
+        name_px: The width of the longest line name.
         graphs: The shown graphs, whose units determine the width of a value.
         font_px: The font size.
     """
@@ -46,16 +46,16 @@ def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int) -> int:
 
 
 class LegendTable(QTableWidget):
-    """The legend of a graph: the current, usual and peak value of each line. Fill it with `show_rows`.
+    """Legend that lists the current, typical and peak value of each line in a graph. Populate it with `show_rows`.
 
-    A click or Enter on a name toggles between only that line and all lines, and emits `isolated`. On a current
-    or peak value, it emits `sample_opened`. If not all rows fit, the header says how many do.
+    Activating a name emits `isolated` to toggle between that line and all lines. Activating a current or peak value
+    emits `sample_opened`. If some rows do not fit, the header shows how many are visible.
     """
 
     isolated = Signal(str, object)
-    """The key of the graph, and the name of the only line that the user wants; None for all lines."""
+    """Emitted with the graph key and the name of the line to isolate, or None to show all lines."""
     sample_opened = Signal(object, object, object)
-    """The user wants the message behind a sample: the `GraphDefinition`, the `GraphLine` and the `Point`."""
+    """Emitted with a `GraphDefinition`, `GraphLine` and `Point` to open the message that a sample came from."""
 
     def __init__(self, parent: QWidget) -> None:
         super().__init__(0, 1 + len(_COLUMNS), parent)
@@ -81,14 +81,14 @@ class LegendTable(QTableWidget):
         self.cellClicked.connect(self._activate)
 
     def show_rows(self, placed: GraphLayout, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
-        """Fill, place and show the table.
+        """Populate, position and show the table.
 
         Args:
             placed: The graph, which must have at least one line.
-            place: The available area, in the coordinates of the parent.
-            when: The title of the first column of values, such as "now". It can have several lines.
+            place: The available area, in parent coordinates.
+            when: The title of the first value column, such as "now". May span several lines.
             leader: The leader at that time, if known.
-            has_titles: Show the column titles. They also appear if rows do not fit, or if the lines have a sender.
+            has_titles: Whether to show the header. It is always shown if the rows overflow or the lines have a sender.
         """
         rows = placed.graph.legend_rows(leader)
         self._graph = placed.graph
@@ -136,7 +136,7 @@ class LegendTable(QTableWidget):
         main_row = 0 if rows[0].line.sender else peak_row
         if (main_row, max_rows) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
             self._scrolled_for = main_row, max_rows
-            self.updateGeometries()  # the scroll bar does not know the new rows yet
+            self.updateGeometries()  # update the scroll range for the new rows
             self.scrollTo(self.model().index(main_row, _NAME))
 
     def _show_row(self, placed: GraphLayout, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
@@ -206,7 +206,7 @@ class LegendTable(QTableWidget):
             self.isolated.emit(self._graph.definition.key, name)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Act on the current cell."""
+        """Activate the current cell on Enter or Space."""
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space) and self.currentRow() >= 0:
             self._activate(self.currentRow(), self.currentColumn())
         else:
@@ -214,7 +214,7 @@ class LegendTable(QTableWidget):
 
 
 def _is_link(row: LegendRow, column: int) -> bool:
-    """Return whether the cell shows a sample, whose message can be opened."""
+    """Return whether the cell links to a sample's source message."""
     if column == _VALUE:
         return row.value is not None
     return column == _PEAK and row.peak is not None

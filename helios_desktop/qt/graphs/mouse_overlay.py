@@ -1,4 +1,4 @@
-"""The view box above lanes, plots and time axis: it gets the mouse in seconds, and draws pointer and selection."""
+"""Graph overlay that handles mouse input and draws the cursor and selection."""
 
 import math
 from collections.abc import Sequence
@@ -13,25 +13,25 @@ from helios_protocol.timestamps import NS, EpochNs
 
 _WHEEL_STEP: Final = 120
 _MAX_STEPS: Final = 50
-"""A device can report any angle in one event, and the zoom factor must not overflow."""
+"""Maximum wheel steps per event. Devices may report arbitrary deltas, which could overflow the zoom factor."""
 
 
 class MouseOverlay(pg.ViewBox):
-    """An overlay on lanes and plots that turns mouse input into times, and draws the pointer and the selection.
+    """Overlay on the lanes and plots that maps mouse input to times, and draws the cursor and selection.
 
-    Its x is in seconds since the epoch, and its y counts the lanes from the top. After a drag or a turn of the wheel,
-    `selected` is emitted with start and end of the new range.
+    The x coordinate is in epoch seconds, and y is the lane index from the top. Dragging or scrolling emits `selected`
+    with the start and end of the new range.
     """
 
     clicked = Signal(QPointF)
-    """The user clicked this point, in scene coordinates."""
+    """Emitted with the clicked point, in scene coordinates."""
     double_clicked = Signal()
     selected = Signal(float, float)
 
     def __init__(self) -> None:
         super().__init__(enableMenu=False, defaultPadding=0, invertY=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setZValue(1)
-        self._lines: list[Any] = [pg.InfiniteLine(), pg.InfiniteLine()]  # for the pointer and the selected time
+        self._lines: list[Any] = [pg.InfiniteLine(), pg.InfiniteLine()]  # cursor and selected time
         self._selection: Any = pg.LinearRegionItem(movable=False, pen=pg.mkPen(None))
         self._selection.setOpacity(0.2)
         for item in (self._selection, *self._lines):
@@ -39,11 +39,11 @@ class MouseOverlay(pg.ViewBox):
             item.hide()
 
     def show_times(self, times_ns: Sequence[EpochNs | None], theme: Theme) -> None:
-        """Move the two vertical lines that mark the pointer and the selected time.
+        """Move the vertical lines that mark the cursor and the selected time.
 
         Args:
-            times_ns: Exactly two times: the pointer's, then the selected time. None hides a line.
-            theme: Supplies the colours.
+            times_ns: The pair `(cursor time, selected time)`. None hides the corresponding line.
+            theme: The colour theme.
         """
         colours = (theme.text_tertiary, theme.accent)
         for line, at_ns, colour in zip(self._lines, times_ns, colours, strict=True):
@@ -65,7 +65,7 @@ class MouseOverlay(pg.ViewBox):
         return at_ns / NS
 
     def mouseClickEvent(self, event: Any) -> None:
-        """Report a click or a double click."""
+        """Emit `clicked` or `double_clicked`."""
         event.accept()
         if event.double():
             self.double_clicked.emit()
@@ -73,7 +73,7 @@ class MouseOverlay(pg.ViewBox):
             self.clicked.emit(event.scenePos())
 
     def mouseDragEvent(self, event: Any, axis: int | None = None) -> None:
-        """Select a time range. A drag on the time `axis` moves it."""
+        """Select a time range, or pan if the drag started on the time axis."""
         event.accept()
         start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         press = event.buttonDownScenePos()
@@ -93,7 +93,7 @@ class MouseOverlay(pg.ViewBox):
                 self.selected.emit(*self._selection.getRegion())
 
     def wheelEvent(self, event: Any, axis: int | None = None) -> None:
-        """Zoom around the pointer; move with a horizontal wheel."""
+        """Zoom around the cursor, or pan on horizontal scrolling."""
         start_s, end_s = self.viewRange()[0]  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         steps = max(-_MAX_STEPS, min(event.delta() / _WHEEL_STEP, _MAX_STEPS))
         if event.orientation() is Qt.Orientation.Horizontal:

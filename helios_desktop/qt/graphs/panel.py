@@ -1,4 +1,4 @@
-"""The graphs and what the user does with them: drag, wheel, pointer and keys."""
+"""Interactive graphs panel with mouse and keyboard handling."""
 
 from collections.abc import Iterable
 from functools import partial
@@ -27,18 +27,18 @@ _POINTER_STEPS: Final = 100
 class GraphsPanel(GraphCanvas):
     """A `GraphCanvas`, with the same arguments, that responds to the mouse and the keyboard.
 
-    A click pins a time, a drag selects a time range, the wheel zooms, and a double click shows the present.
+    A click pins a time, a drag selects a time range, the wheel zooms, and a double click returns to the live view.
     """
 
     pointed = Signal(object)
-    """The pointer is at this time (`EpochNs`); None when it left."""
+    """Emitted with the hovered time (`EpochNs`), or None when the cursor leaves."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__(view, settings, tasks)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
 
     def point(self, at_ns: EpochNs | None) -> None:
-        """Move the pointer line and legends to `at_ns`; None for the selected or latest values."""
+        """Move the cursor line and legend values to `at_ns`. Pass None to show the selected or latest values."""
         if at_ns != self.pointed_ns:
             self.show_values_at(at_ns)
 
@@ -47,7 +47,7 @@ class GraphsPanel(GraphCanvas):
         self.pointed.emit(at_ns)
 
     def pin_at(self, at_ns: EpochNs) -> None:
-        """Select a time, and the row of the fault at that time, as a click does."""
+        """Select a time and any fault row that covers it, as a click would."""
         self.view.navigator.select_time(at_ns, fault_at(self._periods, at_ns))
 
     def paintEvent(self, event: QPaintEvent) -> None:
@@ -68,11 +68,11 @@ class GraphsPanel(GraphCanvas):
             box.double_clicked.connect(self.view.navigator.reset_zoom)
             box.selected.connect(self.range.select)
             self.stack.viewport().installEventFilter(self)
-            self.stack.lower()  # the menus take the mouse
+            self.stack.lower()  # let the menus receive mouse events
             self.redraw()
 
     def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
-        """Show the latest values again when the pointer leaves the plots. The mouse acts on what is drawn."""
+        """Clear the hover state when the cursor leaves the plots, and flush pending redraws before input events."""
         if event.type() is QEvent.Type.Leave:
             self._point_at(None)
             self.setToolTip("")
@@ -81,20 +81,20 @@ class GraphsPanel(GraphCanvas):
         return False
 
     def hideEvent(self, event: QHideEvent) -> None:
-        """Forget the pointer."""
+        """Clear the hover state."""
         super().hideEvent(event)
         self._is_hovered = False
         self._point_at(None)
 
     def leaveEvent(self, event: QEvent) -> None:
-        """Let the time axis change its scale again."""
+        """Allow the time axis to rescale again."""
         super().leaveEvent(event)
         self._is_hovered = False
 
     # Mouse and keyboard
 
     def graph_at(self, at: QPointF) -> GraphRow | None:
-        """Return the graph at the height of a point in the panel's coordinates; None if there is no plot."""
+        """Return the graph at the y position of `at` (in panel coordinates), or None if there is none."""
         return next((placed.graph for placed in self.drawn if placed.area.top() <= at.y() < placed.area.bottom()), None)
 
     def _hover(self, box: Any, at: QPointF) -> None:
@@ -102,11 +102,11 @@ class GraphsPanel(GraphCanvas):
         at_ns, lane = box.place(at)
         self._point_at(self.visible_time(self._sample_time(at_ns, at)))
         self.setToolTip(plain_tip(self._tip(at_ns, self._lane_at(lane), self.graph_at(at))))
-        if QToolTip.isVisible():  # the values follow the pointer
+        if QToolTip.isVisible():  # keep the tooltip in sync with the cursor
             QToolTip.showText(QCursor.pos(), self.toolTip(), self)
 
     def _click(self, box: Any, at: QPointF) -> None:
-        """Select a time, and the row of what was clicked: a bar in its lane, or else a fault."""
+        """Select the clicked time, along with the row for the clicked lane bar or for a fault at that time."""
         clicked_ns, lane = box.place(at)
         at_ns = self._sample_time(clicked_ns, at)
         row = self._bar_row(clicked_ns, lane) or fault_at(self._periods, at_ns) or fault_at(self._periods, clicked_ns)
@@ -117,7 +117,7 @@ class GraphsPanel(GraphCanvas):
         return graph.sample_time(at_ns) if graph and self.visible_time(at_ns) else at_ns
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Arrows move the selected time, and with Shift the range; plus and minus zoom, and 0 resets."""
+        """Handle navigation keys: arrows move the selected time, Shift+arrows pan, +/- zoom, and 0 resets."""
         range_s = (self.scale.since_ns / NS, self.scale.until_ns / NS)
         step_ns = self.scale.span_ns // _POINTER_STEPS
         key = event.key()
@@ -147,7 +147,7 @@ class GraphsPanel(GraphCanvas):
         self.pin_at(min(max(at_ns, self.scale.since_ns), self.scale.until_ns))
 
     def _tip(self, at_ns: int, lane: Lane | None, graph: GraphRow | None) -> str:
-        """Return the tool tip: a role, a fault, a note, or what a graph shows."""
+        """Return the tooltip for the lane or graph under the cursor."""
         if lane is not None:
             return self._lane_tip(at_ns, lane)
         if graph is None:
@@ -177,7 +177,7 @@ class GraphsPanel(GraphCanvas):
         return "\n".join(_sentences(part.rows, at_ns)) or role_tip(lane, part, self.view.times)
 
     def _bar_row(self, at_ns: int, lane_number: int) -> Row | None:
-        """Return the row of a bar: its fault, or the event with which its role began."""
+        """Return the timeline row for a lane bar: its fault, or the event that started its role."""
         source = self.view.source
         lane = self._lane_at(lane_number)
         if source is None or lane is None:
@@ -201,6 +201,6 @@ class GraphsPanel(GraphCanvas):
 
 
 def _sentences(rows: Iterable[Row], at_ns: int) -> list[str]:
-    """Return the lines of a tool tip. The rows that cover the time come first."""
+    """Format rows as tooltip lines, starting with the rows that cover `at_ns`."""
     sorted_rows = sorted(rows, key=lambda row: not row.covers(at_ns))
     return [f"{row.text} {row.duration}".strip() for row in sorted_rows[:_MAX_TIP_ROWS]]

@@ -1,4 +1,4 @@
-"""The widgets around the plots: a title above each, and a legend at its right."""
+"""Manage the title and legend widgets around each plot."""
 
 from collections.abc import Sequence
 
@@ -16,11 +16,11 @@ from helios_desktop.qt.view_context import ViewContext
 
 
 class PlotLabels(QObject):
-    """The title above each plot and the legend at its right. Call `place`, and then `show_values`.
+    """Owner of the plots' title and legend widgets. Call `place`, then `show_values`.
 
     Args:
-        view: Supplies the shown cluster.
-        selection: Supplies the choices for the menus in the title of the latency graph.
+        view: The shared view state.
+        selection: The graph selection, which provides the options for the latency graph's menus.
         canvas: The parent of the titles and legends.
 
     Attributes:
@@ -28,11 +28,11 @@ class PlotLabels(QObject):
     """
 
     latency_chosen = Signal(str, str)
-    """The user chose this kind of RPC and this statistic in the menus."""
+    """Emitted with the RPC type and statistic that the user picked."""
     sample_opened = Signal(object, object, object)
-    """The user wants the message behind a sample: the `GraphDefinition`, the `GraphLine` and the `Point`."""
+    """Emitted with a `GraphDefinition`, `GraphLine` and `Point` to open the message that a sample came from."""
     menu_requested = Signal(str, QPoint)
-    """The user clicked a graph's menu button: the graph's key, and the button's bottom right corner on the screen."""
+    """Emitted on a menu button click, with the graph key and the button's bottom right corner in screen coordinates."""
 
     def __init__(self, view: ViewContext, selection: GraphSelection, canvas: QWidget) -> None:
         super().__init__(canvas)
@@ -57,7 +57,7 @@ class PlotLabels(QObject):
         self.latency_chosen.emit(self.rpc_menu.currentText(), self.statistic_menu.currentText())
 
     def title_of(self, graph: GraphRow) -> GraphTitle:
-        """Return the title widget of a graph, which is created on first use."""
+        """Return a graph's title widget, creating it on first use."""
         if graph.definition.key not in self._titles:
             self._titles[graph.definition.key] = self._create_title(graph.definition.key)
         return self._titles[graph.definition.key]
@@ -87,13 +87,12 @@ class PlotLabels(QObject):
     def show_values(self, drawn: Sequence[GraphLayout], when: str, leader: str | None) -> None:
         """Fill the titles and legends with the values that the graphs already hold. Call `place` first.
 
-        The caller chooses the time of these values beforehand, as `GraphCanvas.show_values_at` does. A graph has no
-        legend if it has no lines.
+        The caller must first select the time to read, as `GraphCanvas.show_values_at` does. Empty graphs get no legend.
 
         Args:
-            drawn: The graphs that were given to `place`.
+            drawn: The graphs passed to `place`.
             when: The time of the values as a column heading, such as "now".
-            leader: The node ID of the leader at that time; None if there was no leader, or it is unknown.
+            leader: The leader's node ID at that time, or None if there was no known leader.
         """
         for placed, table in zip(drawn, self.tables, strict=False):
             graph = placed.graph

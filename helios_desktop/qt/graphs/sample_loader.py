@@ -1,4 +1,4 @@
-"""Runs the query for samples in the background, for the time range that is visible."""
+"""Load recorded samples for the visible time range in the background."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -16,21 +16,21 @@ from helios_protocol.timestamps import NS
 from helios_system.tasks import LatestTask, Tasks
 
 _MAX_ZOOM: Final = 8
-"""If the user zooms in further, the smaller range is read, which frees the memory of the rest."""
+"""Maximum ratio of loaded range to visible range. Zooming in further reloads a smaller range to free memory."""
 _PARTS: Final = 50
-"""A growing file is read again when one of this many parts of the time range is missing at its end."""
+"""Reload threshold for a growing file: reload once more than `1 / _PARTS` of the range is missing at the end."""
 _NO_END: Final = 2**62
 
 
 class SampleLoader:
-    """Loads the graphs' samples from a journal or recording in the background.
+    """Background loader for graph samples from a journal or recording.
 
-    Call `open`, then `request` for each visible range, and finally `close`, all in the window's thread. An unreadable
-    file results in no recorded periods, not in an error.
+    Call `open`, then `request` for each visible range, and finally `close`, all on the GUI thread. An unreadable file
+    is treated as empty.
 
     Args:
-        tasks: Runs the reading.
-        changed: Called when data has been loaded, which the next `request` returns.
+        tasks: The task group for background reads.
+        changed: Called when new data is available from `request`.
     """
 
     def __init__(self, tasks: Tasks, changed: Callable[[], None]) -> None:
@@ -43,12 +43,12 @@ class SampleLoader:
         self.periods: Sequence[GraphPeriod] = ()
         self.is_loading = False
         self.first_ns: int | None = None
-        """When the recording begins, as soon as that is known."""
+        """Start time of the recording, or None until it is known."""
 
     def open(self, path: Path | None) -> None:
-        """Switch to the journal or recording at `path`, and start to read it in the background.
+        """Switch to the journal or recording at `path`, and start reading it in the background.
 
-        None only closes the current file. An unreadable file results in no recorded samples, not in an error.
+        Pass None to just close the current file. An unreadable file is treated as empty.
         """
         if path != self._path:
             self.close()
@@ -57,18 +57,18 @@ class SampleLoader:
                 self._reading_start.start(self._read_start(path))
 
     def close(self) -> None:
-        """Stop reading, and drop what was read."""
+        """Cancel pending reads and discard the loaded data."""
         self._clear()
         self._reading_start.cancel()
         self._path = None
         self.first_ns = None
 
     def request(self, view: ViewContext, source: ClusterSource, scale: TimeScale) -> Sequence[GraphPeriod]:
-        """Start to load what is missing in the visible range, and return the known periods, oldest first.
+        """Start loading any missing data for the visible range, and return the available periods, oldest first.
 
         Args:
-            view: Supplies the shown time, and whether it is a replay.
-            source: The view's source, whose samples in memory are combined with the recorded samples.
+            view: The shared view state.
+            source: The view's source, whose in-memory samples are combined with the recorded samples.
             scale: The visible time range.
         """
         now_ns = view.end_ns
@@ -88,7 +88,7 @@ class SampleLoader:
         self._load(scale.since_ns, min(scale.until_ns, memory_since_ns), now_ns)
         periods = self.periods
         if self.is_loading:
-            # Leave out the periods of an earlier range: the time after them is not yet known to be without data.
+            # Drop periods left over from a previous range, or the unloaded time after them would look like a gap.
             periods = [period for period in periods if period.until_ns > scale.since_ns]
         return combined(periods, memory)
 
@@ -99,17 +99,17 @@ class SampleLoader:
         self.is_loading = False
 
     def _load(self, since_ns: int, until_ns: int, end_ns: int = _NO_END) -> None:
-        """Load this time range, unless it is known or being loaded.
+        """Load this time range, unless it is already loaded or loading.
 
         Args:
             since_ns: The start of the range.
             until_ns: The end of the range.
-            end_ns: The present, if the file still grows. What is recorded later cannot be loaded yet.
+            end_ns: The current time if the file is still growing. Later data cannot be loaded yet.
         """
         if self._path is None:
             return
         if self.first_ns is None and not self._reading_start.is_running:
-            self._reading_start.start(self._read_start(self._path))  # the file of a new cluster was still empty
+            self._reading_start.start(self._read_start(self._path))  # retry: a new cluster's journal starts out empty
 
         until_ns = min(until_ns, end_ns)
         length_ns = until_ns - since_ns
@@ -117,7 +117,7 @@ class SampleLoader:
             return
 
         loaded_since_ns, loaded_until_ns = self._range
-        # While the file grows, a little at its end is always missing. The clock has moved on since `until_ns` was read.
+        # A growing file always lags slightly. Allow for the clock having advanced since `until_ns` was read.
         max_missing_ns = length_ns // _PARTS if end_ns - until_ns < NS else 0
         is_loaded = loaded_since_ns <= since_ns and until_ns - loaded_until_ns <= max_missing_ns
         if is_loaded and loaded_until_ns - loaded_since_ns <= _MAX_ZOOM * length_ns:

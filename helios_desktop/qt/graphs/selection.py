@@ -1,4 +1,4 @@
-"""Which graphs a source has, and which of them the user selected."""
+"""Track the graphs available for a source, and persist the user's selection."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -33,20 +33,20 @@ from helios_protocol.timestamps import NS
 MAX_THRESHOLD: Final = 1e12
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG)
-"""These graphs are shown beside the latency if the user selected none."""
+"""Graphs shown by default in addition to the latency graph."""
 _EARLIER_LATENCIES: Final = ("median_latency", "other_rpcs", "rpc:", "latency:")
-"""Earlier versions stored a key per kind of RPC and statistic."""
+"""Legacy key prefixes from versions that stored one key per RPC type and statistic."""
 
 
 class GraphChoice(Struct, frozen=True, omit_defaults=True):
-    """The user's choice of graphs, as stored in the window's settings. An empty field stands for the default.
+    """Persisted graph preferences. Empty fields use the default.
 
     Attributes:
         shown: The keys of the selected graphs, from top to bottom.
-        rpc: The kind of RPC in the latency graph.
+        rpc: The RPC type in the latency graph.
         statistic: The statistic in the latency graph, such as p99.
-        is_log: Whether the scale is logarithmic, by the key of the graph.
-        thresholds: The user's own thresholds, by cluster and then by the key of the graph.
+        is_log: Whether the scale is logarithmic, by graph key.
+        thresholds: Custom thresholds, by cluster and then by graph key.
     """
 
     shown: tuple[str, ...] = ()
@@ -57,11 +57,11 @@ class GraphChoice(Struct, frozen=True, omit_defaults=True):
 
 
 class GraphSelection:
-    """The graphs that a source offers, and the user's stored choice among them.
+    """The graphs available for a source, and the user's persisted selection.
 
     Args:
         definitions: The standard graphs. `update_source` adds the graphs that depend on the source.
-        settings: Stores the choice.
+        settings: Storage for the selection.
 
     Attributes:
         graphs: All graphs by key.
@@ -71,23 +71,23 @@ class GraphSelection:
         self._settings = settings
         try:
             self._choice = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=GraphChoice)
-        except msgspec.MsgspecError:  # people can edit the file
+        except msgspec.MsgspecError:  # the file may have been edited by hand
             self._choice = GraphChoice()
 
         self.graphs = {definition.key: GraphRow(definition) for definition in definitions}
         self._standard_definitions = {key: graph.definition for key, graph in self.graphs.items()}
         self._cluster = ""
         self.standard = frozenset(self.graphs)
-        """The keys of the graphs that do not depend on what the source sends."""
+        """Keys of the built-in graphs, which exist for every source."""
 
         self.latency = LATENCY
-        """The key of the latency that decides how long a write takes: of the leader's RPCs, or of the disks."""
+        """Key of the latency graph that determines write time: leader RPCs or disk syncs, depending on the source."""
         self.latencies: dict[str, list[str]] = {}
-        """The statistics that the source has for each kind of RPC."""
+        """Available statistics by RPC type."""
         self.rpc = ""
-        """The kind of RPC that the latency graph shows: the user's choice, if the source has it."""
+        """RPC type shown in the latency graph. Follows the user's choice if the source reports it."""
         self.statistic = ""
-        """The statistic that the latency graph shows, chosen in the same way."""
+        """Statistic shown in the latency graph. Follows the user's choice if the source reports it."""
 
     @property
     def titles(self) -> dict[str, str]:
@@ -99,7 +99,7 @@ class GraphSelection:
         return key in self.graphs and key != unused_latency
 
     def available(self, keys: Iterable[str]) -> list[str]:
-        """Filter graph keys, such as "lag", to the graphs that the shown source offers, in the same order.
+        """Return the graph keys in `keys` that the current source supports, preserving their order.
 
         `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs.
         """
@@ -108,14 +108,14 @@ class GraphSelection:
         return [key for key in unique_keys if self._has(key)]
 
     def shown(self, default_count: int) -> list[str]:
-        """Return the keys of the selected graphs in order; without a selection, up to `default_count` default keys."""
-        # The latency that was chosen for one cluster stands for whichever this one has.
+        """Return the selected graph keys in order, or up to `default_count` defaults if nothing is selected."""
+        # Map any stored latency key to this cluster's latency graph.
         selected_keys = dict.fromkeys(self.latency if _is_latency(key) else key for key in self._choice.shown)
         available_keys = [key for key in selected_keys if self._has(key)]
         return available_keys or [self.latency, *_DEFAULT][:default_count]
 
     def show(self, keys: Sequence[str]) -> None:
-        """Store which graphs are selected. This does not redraw them.
+        """Persist the graph selection without redrawing.
 
         Args:
             keys: Keys of `graphs`, from top to bottom. They replace the selection, except that graphs which the
@@ -126,10 +126,10 @@ class GraphSelection:
         self._store(shown=(*own_keys, *foreign_keys))
 
     def choose_latency(self, rpc: str, statistic: str) -> None:
-        """Store what the latency graph shows. The graph changes with the next `update_source`.
+        """Persist the latency graph's RPC type and statistic. Takes effect at the next `update_source`.
 
         Args:
-            rpc: The kind of RPC, a key of `latencies`.
+            rpc: The RPC type, a key of `latencies`.
             statistic: One of `latencies[rpc]`, such as p99.
         """
         self._store(rpc=rpc, statistic=statistic)
@@ -140,11 +140,11 @@ class GraphSelection:
         return tuple(key.split(":", 2)[-1] for key in self._choice.shown if key.startswith(METRIC))
 
     def choose_scale(self, key: str, is_log: bool | None) -> None:
-        """Store whether the graph with this key has a log scale. None lets its values decide."""
+        """Persist whether a graph uses a log scale. Pass None to choose the scale automatically."""
         self._store(is_log=_with_entry(self._choice.is_log, key, is_log))
 
     def choose_threshold(self, key: str, threshold: float | None) -> None:
-        """Store the threshold of a graph for the shown cluster, in its unit. None returns to the graph's own."""
+        """Persist a graph's threshold for the current cluster, in the graph's unit. None restores the default."""
         cluster_thresholds = _with_entry(self._choice.thresholds.get(self._cluster, {}), key, threshold)
         self._store(thresholds=_with_entry(self._choice.thresholds, self._cluster, cluster_thresholds or None))
 
@@ -157,7 +157,7 @@ class GraphSelection:
         return graph
 
     def peak_text(self, rpc: str, data: VisibleData) -> str:
-        """Return the highest latency of `rpc`, a key of `latencies`, in `data` as `peak 80 ms`; "" without samples."""
+        """Format the peak latency of an RPC type in `data`, such as `peak 80 ms`. Return "" if there are no samples."""
         keys = series_keys(data.periods)
         graph = GraphRow(latency_graph(keys, rpc, self._statistic_of(rpc)))
         graph.update(data)
@@ -165,7 +165,7 @@ class GraphSelection:
         return f"peak {graph.definition.value_text(float(max(peaks)))}" if peaks else ""
 
     def default_latency(self, data: VisibleData) -> GraphRow:
-        """Return the latency graph of all nodes for `data`, whatever the user has chosen to see."""
+        """Build the default cluster-wide latency graph from `data`, ignoring the user's selection."""
         if self.latencies:
             first_rpc = next(iter(self.latencies))
             definition = latency_graph(series_keys(data.periods), first_rpc, self.latencies[first_rpc][0])
@@ -190,10 +190,10 @@ class GraphSelection:
         """Update `graphs` and the latency choices for a source.
 
         Args:
-            periods: Its samples.
+            periods: The source's samples.
             scale: The visible time range.
-            state: Its latest state.
-            cluster: The name under which its thresholds are stored.
+            state: The source's latest state.
+            cluster: The name under which the cluster's thresholds are stored.
         """
 
         def visible_count(key: SeriesKey) -> int:
@@ -208,7 +208,7 @@ class GraphSelection:
 
         source_graphs = {graph.key: graph for graph in (*measured_graphs(keys), *metric_graphs(keys, state))}
         source_graphs[LATENCY] = latency_graph(keys, self.rpc, self.statistic)
-        # A source that measures the disks of the members does not measure the RPCs between them.
+        # Sources that report disk latency do not report RPC latency.
         self.latency = WAL_FSYNC if WAL_FSYNC in source_graphs and not self.latencies else LATENCY
 
         definitions = self._standard_definitions | source_graphs
@@ -218,14 +218,14 @@ class GraphSelection:
 
 
 class RpcDelegate(QStyledItemDelegate):
-    """Shows `peak_text(rpc)` after each kind of RPC in a drop-down list, so that a spike of any kind can be found."""
+    """Drop-down delegate that shows each RPC type's peak latency, to help the user find spikes."""
 
     def __init__(self, parent: QObject, peak_text: Callable[[str], str]) -> None:
         super().__init__(parent)
         self._peak_text = peak_text
 
     def displayText(self, value: object, _locale: object) -> str:
-        """Return the text of an entry."""
+        """Return the RPC type followed by its peak latency."""
         return f"{value}   {self._peak_text(str(value))}"
 
 
@@ -234,7 +234,7 @@ def _is_latency(key: str) -> bool:
 
 
 def _with_entry(entries: Mapping[str, object], key: str, value: object) -> dict[str, object]:
-    """Return a copy of `entries` in which `key` has `value`. None removes the key."""
+    """Return a copy of `entries` with `key` set to `value`, or removed if `value` is None."""
     new_entries = {**entries, key: value}
     if value is None:
         del new_entries[key]

@@ -1,4 +1,4 @@
-"""The plots and their time axis in one pyqtgraph layout. This module is imported after the first paint."""
+"""Stack plots above a shared time axis in a pyqtgraph layout. Imported lazily, after the first paint."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -17,9 +17,9 @@ from helios_protocol.timestamps import NS, EpochNs
 
 
 class GraphStack(GraphicsLayoutWidget):
-    """A transparent pyqtgraph view with plots one below the other, and their time axis. Call `arrange`, then `draw`.
+    """A transparent pyqtgraph view with vertically stacked plots and a time axis. Call `arrange`, then `draw`.
 
-    The view does not repaint itself. Its parent must cause the repaints, and paints the lanes and the gutter.
+    The view does not repaint itself. Its parent must trigger repaints, and paint the lanes and the gutter.
 
     Attributes:
         box: The `MouseOverlay` that covers the lanes and the plots, and handles the mouse.
@@ -45,8 +45,8 @@ class GraphStack(GraphicsLayoutWidget):
         """Resize and show the stack, and return the area of each plot from top to bottom.
 
         Args:
-            size: The size of the stack, with the gutter and the time axis.
-            gutter: The width at the left of the plots, in pixels.
+            size: The size of the stack, including the gutter and the time axis.
+            gutter: The width of the left gutter, in pixels.
             lanes_px: The height to leave free at the top.
             count: The number of plots.
             others_px: The height of each plot after the first. The first plot gets the rest.
@@ -78,7 +78,7 @@ class GraphStack(GraphicsLayoutWidget):
             graphs: One graph per plot, from top to bottom.
             scale: The visible time range.
             style: The style of the time axis.
-            now_ns: The time from which relative labels count back.
+            now_ns: The reference time for relative labels.
         """
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
         axis_area = QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX)

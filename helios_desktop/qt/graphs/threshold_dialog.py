@@ -1,4 +1,4 @@
-"""The dialog for a threshold of the user's own."""
+"""Dialog for setting a custom graph threshold."""
 
 import math
 
@@ -14,10 +14,10 @@ from helios_desktop.qt.widgets.labels import make_note
 
 
 class ThresholdDialog(ModalDialog):
-    """Asks for the value above which `graph` is amber. It is deleted when it closes."""
+    """Dialog that asks for the value above which a graph is highlighted in amber. Deleted on close."""
 
     chosen = Signal(object)
-    """The threshold in the graph's unit; None to return to the graph's own."""
+    """Emitted with the threshold in the graph's unit, or None to restore the default."""
 
     def __init__(self, graph: GraphDefinition, parent: QWidget) -> None:
         super().__init__("Threshold", parent, NARROW)

@@ -1,4 +1,4 @@
-"""The labels on the time axis for the present, the selected time and the pointer."""
+"""Axis labels for the current, selected and hovered times."""
 
 from typing import NamedTuple
 
@@ -19,8 +19,8 @@ class TimeLabel(NamedTuple):
     Attributes:
         place: The rectangle of the label, in canvas coordinates.
         text: The formatted time.
-        fill: The background.
-        colour: The colour of the text.
+        fill: The background colour.
+        colour: The text colour.
     """
 
     place: QRectF
@@ -39,24 +39,24 @@ class TimeLabel(NamedTuple):
 def time_flags(
     view: ViewContext, scale: TimeScale, axis: QRectF, px: int, pointed_ns: EpochNs | None, *, is_following: bool
 ) -> list[TimeLabel]:
-    """Return the labels on the time axis for the present, the selected time and the time under the pointer.
+    """Return the axis labels for the current, selected and hovered times.
 
-    If two labels overlap, only the later one in that order is returned.
+    Where labels overlap, the later one in that order wins.
 
     Args:
-        view: Has the present and the selected time.
+        view: The shared view state.
         scale: The visible time range.
-        axis: The place of the time axis, which ends where the plots do.
+        axis: The time axis rectangle, right-aligned with the plots.
         px: The font size.
-        pointed_ns: The time under the pointer, if any.
-        is_following: The range ends at the present. Otherwise the present gets no label.
+        pointed_ns: The time under the cursor, if any.
+        is_following: Whether the range ends at the current time. If not, the "now" label is omitted.
     """
     theme = view.theme
     flags = list[TimeLabel]()
 
     def add(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> None:
         width = measure_text(text, px) + padding
-        # The label is centred on its time, but does not reach beyond the ends of the axis.
+        # Centre the label on its time, clamped to the ends of the axis.
         offset = max(0.0, scale.clip(at_ns) - width / 2)
         left = axis.right() - max(width, scale.width_px - offset)
         place = QRectF(left, axis.top() + 1, width, axis.height() - 2)

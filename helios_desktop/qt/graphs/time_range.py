@@ -1,4 +1,4 @@
-"""The time range of the window: the last minutes, or a range that the user selected."""
+"""The graphs' visible time range, with the menu and dialog for changing it."""
 
 import math
 from collections.abc import Callable
@@ -32,24 +32,24 @@ LENGTHS_S: Final = (60, 300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, E
 DEFAULT_LENGTH_S: Final = 600
 _LENGTH_TEXTS: Final = {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}
 _STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
-"""A new cluster is shown in the first range that has room for all its data. There are few, because each is a jump."""
+"""Durations that a new cluster's range grows through as data accumulates. Kept few, as each step is a visible jump."""
 _GROWTH_S: Final = 300
-"""The range of `EVERYTHING` grows in these steps."""
+"""Increment by which the `EVERYTHING` range grows."""
 _MARGIN_PX: Final = 4
-"""This is the room before the first data, which the edge of the graph would otherwise hide."""
+"""Padding before the first sample, which the edge of the graph would otherwise hide."""
 _SETTING: Final = "range"
 
 
 class VisibleRange(QObject):
-    """The time range of the graphs. It follows the present with a fixed length until the user selects a range.
+    """The graphs' time range: a sliding window that ends now, or a fixed range selected by the user.
 
     Args:
-        view: Its navigator holds the selected range.
-        settings: Stores `length_s`.
-        first_s: Returns the time of the first data, in seconds since the epoch.
+        view: The shared view state, whose navigator holds the fixed range.
+        settings: Storage for `length_s`.
+        first_s: A function that returns the time of the earliest data, in epoch seconds.
 
     Attributes:
-        length_s: The length while the range follows the present; `EVERYTHING` for all data.
+        length_s: The duration of the sliding window, or `EVERYTHING` for all data.
     """
 
     length_changed = Signal()
@@ -77,18 +77,18 @@ class VisibleRange(QObject):
 
     @property
     def selected(self) -> RangeS | None:
-        """Start and end of the fixed range, in seconds since the epoch; None while following the present."""
+        """The fixed range in epoch seconds, or None while the sliding window is in use."""
         return self._view.nav_state.zoom_s
 
     @property
     def recorded(self) -> RangeS | None:
-        """Start and end of a recording, in seconds since the epoch; None for a live cluster."""
+        """The recording's time range in epoch seconds, or None for a live cluster."""
         replay = self._view.replay
         return None if replay is None else (replay.first_ns / NS, replay.last_ns / NS)
 
     @property
     def limits(self) -> RangeS:
-        """The earliest start and the latest end of any range. Live, they allow all data, and all of `LENGTHS_S`."""
+        """Bounds for any selected range. For a live cluster, they cover all data and the longest preset duration."""
         if self.recorded is not None:
             return self.recorded
         end_s = self._view.end_ns // NS + 1
@@ -96,10 +96,10 @@ class VisibleRange(QObject):
 
     @property
     def shown_length_s(self) -> int:
-        """The length in use while no range is selected, in seconds: normally `length_s`.
+        """Effective duration of the sliding window, in seconds. Normally equal to `length_s`.
 
-        The length can be shorter for a live cluster with little data. It is `EVERYTHING` for a replay that fits into
-        `length_s`, and for a file until the user chooses a length.
+        It may be shorter for a live cluster with little data. For a recording, it is `EVERYTHING` until the user picks
+        a duration shorter than the recording.
         """
         if self.recorded is not None:
             first_s, last_s = self.recorded
@@ -111,7 +111,7 @@ class VisibleRange(QObject):
 
         monitor = self._view.live
         if monitor is not None and monitor.config.past is not None:
-            # The demo has a past in order to fill the graphs, so a longer range waits until it is full, too.
+            # The demo is backfilled so that its graphs look full, so only grow the range once the data fills it.
             return max((step for step in _STEPS_S if step <= self._data_s), default=self.length_s)
 
         room_s = next((step for step in _STEPS_S if step >= self._data_s), self.length_s)
@@ -124,13 +124,13 @@ class VisibleRange(QObject):
 
     @property
     def chosen_length_s(self) -> int | None:
-        """The length that the user has chosen; None for the default, and for `EVERYTHING`."""
+        """The duration that the user explicitly chose, or None for the default or `EVERYTHING`."""
         if not self._is_chosen or self.shown_length_s == EVERYTHING:
             return None
         return self.shown_length_s
 
     def follow(self, length_s: int) -> None:
-        """Show the last `length_s` seconds, or `EVERYTHING`, and store the length for the next start."""
+        """Show the last `length_s` seconds, or `EVERYTHING`, and persist the choice."""
         self._settings.setValue(_SETTING, length_s)
         self._is_chosen = True
         self._opens_whole = False
@@ -142,19 +142,19 @@ class VisibleRange(QObject):
         self.length_changed.emit()
 
     def select(self, start_s: float, end_s: float) -> None:
-        """Show a fixed range, in seconds since the epoch. It is moved into `limits`, and widened to at least 1 s."""
+        """Show a fixed range, given in epoch seconds. It is clamped to `limits` and widened to at least 1 s."""
         self._view.navigator.select_range(bounded((start_s, end_s), self.limits))
 
     def fit_to_data(self, end_ns: EpochNs) -> None:
-        """Make room for the data up to `end_ns`. Only this call changes the length without the user."""
+        """Fit the range to the data up to `end_ns`. This is the only way that the duration changes automatically."""
         self._data_s = end_ns / NS - self._first_s()
 
     def visible(self, now_ns: EpochNs, columns: int) -> RangeS:
-        """Return start and end of the range to draw, in seconds since the epoch.
+        """Return the time range to draw, in epoch seconds.
 
         Args:
             now_ns: The time at which a live range ends.
-            columns: The width of the plot in pixels. A range of a fixed length moves by whole pixels.
+            columns: The width of the plot in pixels. A sliding window advances by whole pixels.
         """
         if self.selected is not None:
             return self.selected
@@ -176,11 +176,11 @@ class VisibleRange(QObject):
         return end_s - length_s, end_s
 
     def text(self, times: TimeStyle, present_ns: EpochNs) -> str:
-        """Return the range as `5 min`, `03:12:00 – 03:14:30` or `28 Dec 22:00 – 29 Dec 06:00`.
+        """Format the range as `5 min`, `03:12:00 – 03:14:30` or `28 Dec 22:00 – 29 Dec 06:00`.
 
         Args:
             times: The time format.
-            present_ns: The current time. A range within that day is written without a date.
+            present_ns: The current time. The date is omitted for ranges within the current day.
         """
         if self.selected is None:
             return length_text(self.shown_length_s)
@@ -199,14 +199,14 @@ def length_text(length_s: int) -> str:
 
 
 def range_after_key(key: int, view: RangeS) -> RangeS | None:
-    """Return the time range after a key press: Left and Right move it by a tenth, plus and minus zoom.
+    """Return the time range after a key press: Left and Right pan by a tenth, plus and minus zoom.
 
     Args:
         key: A `Qt.Key`.
         view: Start and end of the current range, in seconds.
 
     Returns:
-        The new start and end; None for any other key.
+        The new start and end, or None for any other key.
     """
     start_s, end_s = view
     length_s = end_s - start_s
@@ -224,12 +224,12 @@ def range_after_key(key: int, view: RangeS) -> RangeS | None:
 
 
 class RangeMenu(QMenu):
-    """The menu that chooses the length of the time range.
+    """Menu of time range presets.
 
     Args:
-        button: Opens the menu, and shows the current range.
+        button: The button that opens the menu and displays the current range.
         time_range: The range to change.
-        ask: Asks the user for a custom range. Called when the menu entry *From … to …* is chosen.
+        ask: A callback that prompts for a custom range when *From … to …* is chosen.
     """
 
     def __init__(self, button: ToolButton, time_range: VisibleRange, ask: Callable[[], None]) -> None:
@@ -248,11 +248,11 @@ class RangeMenu(QMenu):
         button.clicked.connect(self._open)
 
     def show_range(self, times: TimeStyle, present_ns: EpochNs) -> None:
-        """Write the current range on the button.
+        """Display the current range on the button.
 
         Args:
             times: The time format.
-            present_ns: The current time. A range within that day is written without a date.
+            present_ns: The current time. The date is omitted for ranges within the current day.
         """
         text = self._range.text(times, present_ns)
         if text != self._button.text():
@@ -269,14 +269,14 @@ class RangeMenu(QMenu):
 
 
 class RangeDialog(ModalDialog):
-    """Asks for the start and the end of a time range.
+    """Dialog for entering a custom time range.
 
     Args:
-        parent: A widget of the window that the dialog belongs to.
-        time_range: Receives the entered range.
+        parent: The parent widget.
+        time_range: The range to update.
         view: The initial start and end, in seconds since the epoch.
         known: Start and end of all data, in the same unit. Times without a date are resolved against it.
-        times: Determines the time zone of the fields.
+        times: The time format, which determines the fields' time zone.
     """
 
     def __init__(
@@ -302,7 +302,7 @@ class RangeDialog(ModalDialog):
         self.add_buttons(make_button("Cancel", self.reject), make_button("Show", self.accept))
 
     def accept(self) -> None:
-        """Apply the entered range to the graphs and close the dialog; if it is invalid, show why and stay open."""
+        """Apply the entered range and close the dialog, or show a validation error."""
         try:
             start_ns = self._parse(self.start.text())
             end_ns = self._parse(self.end.text())

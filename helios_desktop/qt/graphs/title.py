@@ -1,4 +1,4 @@
-"""The line above a plot: its name, its menus, its reading, and how it is drawn. The plot itself has no words."""
+"""Title row above a plot, with the graph's name, menus, current value and caption."""
 
 from collections.abc import Iterator, Sequence
 
@@ -24,7 +24,7 @@ class GraphMenu(QComboBox):
         self.setProperty("kind", "graph")
 
     def show_choices(self, texts: Sequence[str], current: str) -> None:
-        """Offer `texts`, and select `current`. Without texts, the menu is hidden. An open list is not changed."""
+        """Set the options and select `current`, unless the popup is open. Hide the menu if there are no options."""
         self.setVisible(bool(texts))
         popup = self.view()
         if popup.isVisible():
@@ -38,10 +38,10 @@ class GraphMenu(QComboBox):
 
 
 class GraphTitle(QWidget):
-    """The line above a graph, with its name, value and caption. It starts hidden; fill it with `show_graph`.
+    """Title row with a graph's name, value and caption. Initially hidden; populate it with `show_graph`.
 
     Args:
-        view: Supplies the short names and the time format, and turns subscriptions on.
+        view: The shared view state.
         parent: The canvas.
         *menus: Drop-down lists to place after the name.
 
@@ -73,7 +73,7 @@ class GraphTitle(QWidget):
         """Show the name, the current `reading` and the caption of `graph`. Call it whenever the reading changes."""
         definition = graph.definition
         reading = graph.reading
-        is_latency = definition.key == LATENCY  # its menus and its table say more
+        is_latency = definition.key == LATENCY  # its menus and legend already give the details
         repeats_caption = graph.is_off and reading == OFF_READING
         has_reading = (reading.is_old or not is_latency) and not repeats_caption
         show_text(self._name, "Latency" if is_latency else definition.title)

@@ -1,4 +1,4 @@
-"""Which graphs are on the screen: those that the user chose, as far as they fit."""
+"""Determine which of the selected graphs fit on the screen."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -16,11 +16,11 @@ DEFAULT_GRAPH_COUNT: Final = 2
 
 
 class VisibleGraphs(QObject):
-    """Decides which graphs the canvas shows.
+    """The subset of selected graphs that the canvas displays.
 
     Args:
-        view: Says whether the source has graphs, and which is enlarged.
-        selection: Supplies the graphs, and stores the user's choice.
+        view: The shared view state, which tracks the enlarged graph and isolated lines.
+        selection: The available graphs and the user's selection.
         canvas: The parent. The width of its window determines the default number of graphs.
 
     Attributes:
@@ -44,7 +44,7 @@ class VisibleGraphs(QObject):
 
     @property
     def wanted(self) -> list[GraphRow]:
-        """The graphs that would be shown if there were room for all."""
+        """All selected graphs, including any that do not fit."""
         return [self._selection.graphs[key] for key in self.keys]
 
     @property
@@ -68,7 +68,7 @@ class VisibleGraphs(QObject):
         return key in self.keys
 
     def toggle(self, key: str) -> None:
-        """Add the graph `key`, such as "lag", at the bottom. If it is selected, remove it unless it is the only one."""
+        """Add a graph at the bottom, or remove it if already selected. The last remaining graph is never removed."""
         keys = self.keys
         if key in keys:
             keys.remove(key)
@@ -78,7 +78,7 @@ class VisibleGraphs(QObject):
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:
-        """Select and store these graphs, from top to bottom, and emit `changed`. Nothing stays enlarged."""
+        """Select and persist these graphs (top to bottom), restore any enlarged graph, and emit `changed`."""
         self._selection.show(keys)
         self._view.navigator.enlarge(None)
         for removed_key in self._view.nav_state.isolated.keys() - set(keys):
