@@ -1,1 +1,1 @@
-"""The timeline of events and incidents, with its filter and its export dialog."""
+"""Timeline panel: the list of events and incidents, with filtering and export."""

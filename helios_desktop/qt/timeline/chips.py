@@ -1,4 +1,4 @@
-"""One chip for each kind of row, which counts those rows and lists only them."""
+"""Toggle buttons (chips) that filter the timeline by row kind and show row counts."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -26,20 +26,20 @@ _TIPS: Final = {
 
 
 class Chips(QWidget):
-    """One toggle button per kind of timeline row, with the number of such rows.
+    """One toggle button per kind of timeline row, labelled with its row count.
 
-    Rare kinds, kinds without rows and chips that do not fit are in the menu of the button `more`.
+    Rare kinds, kinds without rows and chips that do not fit go into the overflow menu (`more`).
     """
 
     changed = Signal()
-    """The user has clicked a chip."""
+    """Emitted when the set of checked chips changes."""
 
     def __init__(self) -> None:
         super().__init__()
         self.buttons = {kind: QPushButton(kind.label.capitalize()) for kind in RowKind}
         self.more = ToolButton("", "chevron_down")
         self._counts: Mapping[RowKind, int | None] = {}
-        self._empty_kinds = set(RowKind)  # as last counted, so that no chip flickers during a count
+        self._empty_kinds = set(RowKind)  # kept from the last count, to avoid flicker while recounting
 
         row = hbox(*self.buttons.values(), self.more, None, gap=SPACE)
         row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
@@ -61,23 +61,23 @@ class Chips(QWidget):
 
     @property
     def kinds(self) -> frozenset[RowKind]:
-        """The kinds whose buttons are checked; empty if the user has not filtered by kind."""
+        """The checked kinds. Empty if the timeline is not filtered by kind."""
         return frozenset(kind for kind, button in self.buttons.items() if button.isChecked())
 
     @property
     def full_width(self) -> int:
-        """The width in pixels at which no chip overflows into the menu."""
+        """Width in pixels needed to show all chips without overflow."""
         widths = (self.buttons[kind].sizeHint().width() + SPACE for kind in RowKind if self._is_wanted(kind))
         return sum(widths) + self.more.sizeHint().width()
 
     def choose(self, *kinds: RowKind) -> None:
-        """Check the buttons of exactly these kinds, and emit `changed`. Without arguments, uncheck all."""
+        """Check only the given kinds, and emit `changed`. With no arguments, uncheck all."""
         for kind, button in self.buttons.items():
             button.setChecked(kind in kinds)
         self.changed.emit()
 
     def show_counts(self, counts: Mapping[RowKind, int | None]) -> None:
-        """Show the number of rows per kind. A missing kind is still being counted; a kind with None is not counted."""
+        """Show the row count for each kind. A missing key means still counting, and None means not counted."""
         if counts == self._counts:
             return
         self._counts = counts
@@ -101,7 +101,7 @@ class Chips(QWidget):
         self.updateGeometry()  # `full_width` also depends on hidden chips, which Qt's layout ignores
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Show the chips that have room."""
+        """Recompute which chips fit."""
         super().resizeEvent(event)
         self._fit()
 
@@ -111,7 +111,7 @@ class Chips(QWidget):
     def _fit(self) -> None:
         checked_kinds = self.kinds
         room = self.width() - self.more.sizeHint().width()
-        # The checked chips get their room first.
+        # Allocate space to checked chips first.
         for kind in sorted(RowKind, key=lambda kind: kind not in checked_kinds):
             button = self.buttons[kind]
             is_wanted = self._is_wanted(kind)

@@ -1,4 +1,4 @@
-"""The columns of the enlarged timeline: their widths and their titles."""
+"""Column widths and header row for the enlarged timeline."""
 
 from math import ceil
 from typing import Final, NamedTuple
@@ -15,13 +15,13 @@ from helios_desktop.qt.widgets.painting import measure_text
 
 COLUMN_GAP_PX: Final = 20
 SYMBOL_PX: Final = ICON_PX + 12
-"""This is the room for the symbol before a sentence."""
+"""Width reserved for the icon before a row's text."""
 _MAX_NAME_PX: Final = 180
 _MIN_EVENT_PX: Final = 360
 
 
 class Columns(NamedTuple):
-    """The widths of the columns before the event, in pixels, each with its gap; 0 for one that is left out."""
+    """Pixel widths of the columns before the event text, including gaps. Hidden columns have width 0."""
 
     time: int
     node: int = 0
@@ -29,9 +29,9 @@ class Columns(NamedTuple):
 
 
 def fit_columns(view: ViewContext, width: int, font_px: int) -> Columns:
-    """Return the columns for a list of this width. If the sentences lack room, the type goes, and then the node.
+    """Compute the column widths for a list. If space is short, drop the type column and then the node column.
 
-    The widths do not depend on the rows, so that nothing moves while rows arrive.
+    The widths do not depend on the rows, so the layout stays stable as rows arrive.
     """
     names = [f"10 {view.latest.noun}s", *map(view.names.of, view.latest.nodes)]
     name_px = ceil(max(measure_text(name, font_px) for name in names))
@@ -46,7 +46,7 @@ def fit_columns(view: ViewContext, width: int, font_px: int) -> Columns:
 
 
 class ColumnTitles(QFrame):
-    """The line above the rows of the enlarged timeline. It is hidden at first."""
+    """Header row of the enlarged timeline. Initially hidden."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -64,7 +64,7 @@ class ColumnTitles(QFrame):
         self.hide()
 
     def show_columns(self, columns: Columns, noun: str) -> None:
-        """Put each title above its column. `noun` is the cluster's word for a node."""
+        """Align the titles with their columns. `noun` is the cluster's term for a node."""
         self._node.setText(noun.capitalize())
         for title, width in zip((self._time, self._node, self._type), columns, strict=True):
             title.setFixedWidth(width)

@@ -1,4 +1,4 @@
-"""What can be done with the selected events: filter by them, and copy them as text, JSON or raw message."""
+"""Timeline context menu: filter by a row's values, or copy rows as text, JSON or raw messages."""
 
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -18,13 +18,13 @@ from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 
 class EventCopier:
-    """Copies the selected timeline rows to the clipboard, oldest first.
+    """Helper that copies the selected timeline rows to the clipboard, oldest first.
 
     Args:
-        rows: The list with the selection.
-        model: Formats a row as text.
-        read: Returns the event with a number; None if it was deleted.
-        show_message: Called with a sentence if no row is selected.
+        rows: The list view that holds the selection.
+        model: The model, used to format rows as text.
+        read: A function that looks up an event by number, returning None if it was deleted.
+        show_message: A callback that displays a message if no row is selected.
     """
 
     def __init__(
@@ -54,7 +54,7 @@ class EventCopier:
         )
 
     def text(self) -> None:
-        """Copy the rows as text."""
+        """Copy the selected rows as text."""
         self._copy(map(self._model.text_of, self._rows()))
 
     def json(self) -> None:
@@ -62,7 +62,7 @@ class EventCopier:
         self._copy(json_line(event_record(event)).rstrip("\n") for event in self._events())
 
     def raw(self) -> None:
-        """Copy the server message behind each selected event. Rows without such a text are skipped."""
+        """Copy the raw server messages of the selected events, skipping rows that have none."""
         texts = (event.observation.text for event in self._events())
         self._copy(filter(None, texts))
 
@@ -83,7 +83,7 @@ class EventCopier:
 
 
 def filter_choices(event_filter: EventFilter, row: Row) -> list[tuple[str, EventFilter]]:
-    """Return the menu text and the resulting filter for each way to change `event_filter` by a value of `row`."""
+    """Return `(menu label, new filter)` pairs that refine `event_filter` by the row's node, type, source or time."""
     choices = []
     for name in row.nodes:
         node = frozenset({name})
@@ -119,8 +119,8 @@ def event_menu(
     """Return the context menu of a timeline row. It is deleted when it closes.
 
     Args:
-        row: The row under the pointer.
-        copier: Carries out the *Copy* entries.
+        row: The row under the cursor.
+        copier: The handler for the *Copy* entries.
         event_filter: The current filter.
         choose: Called with the new filter if the user picks one.
         parent: The owner of the menu.

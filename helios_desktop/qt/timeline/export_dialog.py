@@ -1,4 +1,4 @@
-"""The export dialog: which rows, in which format, and the first rows of the file."""
+"""Timeline export dialog, with scope and format options and a preview."""
 
 import csv
 import dataclasses
@@ -35,7 +35,7 @@ from helios_system.tasks import LatestTask, Tasks
 MAX_COPIED: Final = 2_000
 _PREVIEW_ROWS: Final = 6
 _COLUMNS: Final = ("time", "node", "summary")
-"""The preview shows these columns of a table."""
+"""Columns shown in the CSV preview."""
 _MAX_FILTER_LENGTH: Final = 30
 _KIND_NAMES: Final = {RowKind.PERIODIC: "periodic messages", RowKind.OTHER: "other rows"}
 _FOLDER: Final = "export/folder"
@@ -43,13 +43,13 @@ _FORMAT: Final = "export/format"
 
 
 class ExportDialog(BaseSaveDialog):
-    """Exports timeline rows of the shown cluster or recording, as it is when the dialog is created.
+    """Dialog for exporting timeline rows. It uses a snapshot of the source taken when the dialog is created.
 
     Args:
-        view: Supplies the source, and stores the last folder and format.
-        tasks: Runs the counting, the preview and the writing.
-        query: The preselected rows. The dialog also offers this query without its time range, and everything.
-        parent: A widget of the window that the dialog belongs to.
+        view: The shared view state, which provides the source and remembers the last folder and format.
+        tasks: The task group for counting, previewing and writing.
+        query: The default scope. The dialog also offers this query without its time range, and all rows.
+        parent: The parent widget.
         selected_rows: The timeline selection, offered as *Selected rows* unless it is empty.
 
     Raises:
@@ -75,7 +75,7 @@ class ExportDialog(BaseSaveDialog):
         file_format = FORMATS.get(format_name, Format.CSV)
         super().__init__("Export", default_path(source, file_format.suffix, folder), self._write_chosen, tasks, parent)
         self._settings = settings
-        self._clicked_format = file_format  # for a name whose suffix stands for no format
+        self._clicked_format = file_format  # fallback for unrecognized file extensions
 
         self._kept_timeline = TimelineCache()
         self._source = dataclasses.replace(source_of(source), kept=self._kept_timeline)
@@ -109,7 +109,7 @@ class ExportDialog(BaseSaveDialog):
         self._counting.start(self._count())
 
     def done(self, result: int) -> None:
-        """Cancel any counting and reading, and close the dialog with `result`, a `QDialog.DialogCode`."""
+        """Cancel background reads and close the dialog with `result`, a `QDialog.DialogCode`."""
         for task in (self._counting, self._previewing, self._copying):
             task.cancel()
         self._kept_timeline.close()
@@ -127,11 +127,11 @@ class ExportDialog(BaseSaveDialog):
 
     @property
     def zone(self) -> tzinfo | None:
-        """The time zone of the file; None for local time."""
+        """Time zone for exported timestamps, or None for local time."""
         return UTC if self.is_utc.isChecked() else None
 
     def _format_chosen(self) -> None:
-        """Change the suffix if it is that of another format. Any other name stays as it was typed."""
+        """Update the file extension if it belongs to another format. Leave other file names unchanged."""
         name = self.path.text().strip()
         self._clicked_format = self.format
         name_format = format_of(name, self.format)
@@ -157,7 +157,7 @@ class ExportDialog(BaseSaveDialog):
         try:
             counts = await in_thread(partial(count_rows, self._source, self._queries))
         except ExportError:
-            return  # the preview says why
+            return  # the preview shows the error
         self._counts = dict(zip(self._queries, counts, strict=True))
         self._show_size()
 
@@ -173,7 +173,7 @@ class ExportDialog(BaseSaveDialog):
         self._previewing.start(self._preview(self._request()))
 
     async def _preview(self, request: ExportRequest) -> None:
-        # Markdown groups repeats, so only its lines tell how many rows it has.
+        # Markdown groups repeats, so its row count is known only after rendering.
         limit = MAX_COPIED if request.format is Format.MARKDOWN else _PREVIEW_ROWS
         try:
             lines = await self._lines(request, limit)
@@ -203,7 +203,7 @@ class ExportDialog(BaseSaveDialog):
         return await in_thread(partial(first_lines, self._source, request, limit))
 
     def _show_size(self) -> None:
-        """Write how much of the file the preview shows, and how long the file will be."""
+        """Update the row counts, the preview caption and the estimated file size."""
         is_grouped = self.format is Format.MARKDOWN
         for label, total in zip(self.counts, self._counts.values(), strict=False):
             label.setText(f"{count_text(total)} ungrouped" if is_grouped else count_text(total, "row"))
@@ -290,7 +290,7 @@ class ExportDialog(BaseSaveDialog):
 
 
 def _scope_text(query: Query, view: ViewContext) -> str:
-    """Return what a query selects, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
+    """Describe a query's scope, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
     if query.keys is not None:
         return "Selected rows"
     if query == Query(ALL_KINDS):
@@ -325,7 +325,7 @@ def _scope_text(query: Query, view: ViewContext) -> str:
 
 
 def _as_table(lines: Sequence[str]) -> str:
-    """Return the main columns of CSV lines, aligned."""
+    """Format the preview columns of CSV lines as an aligned table."""
     rows = csv.DictReader([csv_header(), *lines])
     body = [[row[name] for name in _COLUMNS] for row in rows]
     table = [list(_COLUMNS), *body]

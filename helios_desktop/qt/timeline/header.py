@@ -1,4 +1,4 @@
-"""The header of the timeline: its chips, and the filter as text, which menus and buttons change as well."""
+"""Timeline header with the filter chips, search field and action buttons."""
 
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
@@ -23,24 +23,24 @@ from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_protocol.timestamps import NS
 
 _TYPING_MS: Final = 120
-"""The filter is applied when the user stops typing for this long."""
+"""Debounce delay before a typed filter is applied."""
 _MIN_FIELD_PX: Final = 140
 _MAX_FIELD_PX: Final = 320
 _TITLE_FROM_PX: Final = 800
 _WORDS_FROM_PX: Final = 1_060
-"""In less room, as beside the side panel, the chips need the place of the title and of the words beside symbols."""
+"""Minimum header width for showing button labels. In narrower headers, the chips need that space."""
 
 
 class _FilterField(QLineEdit):
-    """The field above the list. Escape clears it, or leaves it if it is empty. Down and Enter leave it."""
+    """Filter input. Escape clears it; Down, Enter, or Escape in an empty field moves the focus on."""
 
     left = Signal()
-    """The user left the field with a key. The owner should focus the list."""
+    """Emitted when the user leaves the field by keyboard. The owner should focus the list."""
     blurred = Signal()
-    """The field has lost the focus."""
+    """Emitted when the field loses focus."""
 
     def event(self, event: QEvent) -> bool:
-        # On X11, Qt would take these shortcuts of the window for editing, as in Emacs.
+        # On X11, Qt would consume these window shortcuts as Emacs-style editing keys.
         if (
             isinstance(event, QKeyEvent)
             and event.type() is QEvent.Type.ShortcutOverride
@@ -55,7 +55,7 @@ class _FilterField(QLineEdit):
         popup = self.completer().popup()
         has_completion = popup is not None and popup.isVisible() and popup.currentIndex().isValid()
         if has_completion and event.text() == "\r":
-            event.ignore()  # Enter takes the completion, and the focus stays
+            event.ignore()  # Enter accepts the completion and keeps the focus
         elif event.key() == Qt.Key.Key_Escape and self.text():
             self.clear()
         elif event.key() in (Qt.Key.Key_Escape, Qt.Key.Key_Down, Qt.Key.Key_Return, Qt.Key.Key_Enter):
@@ -74,20 +74,20 @@ class TimelineHeader(QWidget):
     If the field does not fit beside the chips, a button opens it on a second line.
 
     Args:
-        view: Supplies the nodes and the time zone.
-        known_s: Returns the start and the end of all data, for times without a date.
+        view: The shared view state.
+        known_s: A function that returns the data's time range, used to resolve times without a date.
 
     Attributes:
         filter: The last valid filter in the search field. Set it with `choose`.
-        chips: Select the kinds of rows.
+        chips: The buttons that filter by row kind.
     """
 
     changed = Signal()
-    """The filter has changed, or the chips that are chosen."""
+    """Emitted when the filter or the checked chips change."""
     left = Signal()
-    """The user left the search field with Down, Enter or Escape. The owner should focus the list."""
+    """Emitted when the user leaves the search field with Down, Enter or Escape. The owner should focus the list."""
     faults_chosen = Signal()
-    """The user has chosen chips that include outages or faults."""
+    """Emitted when the checked chips change and include outages or faults."""
 
     def __init__(self, view: ViewContext, known_s: Callable[[], RangeS]) -> None:
         super().__init__()
@@ -103,10 +103,10 @@ class TimelineHeader(QWidget):
         self.chips = Chips()
         self.selection = make_label(kind="dim")
         self.newer = ToolButton(kind="filled")
-        """Leads to the rows that arrived while the list was held."""
+        """Button that jumps to rows that arrived while the list was frozen."""
         self.newer.hide()
         self.unseen_button = ToolButton("", "warning", kind="warning")
-        """Leads to the incidents that the user has not seen yet."""
+        """Button that jumps to incidents that the user has not seen yet."""
         self.search_button = ToolButton("Filter", "search")
         self.enlarge = ToolButton("Enlarge", "enlarge")
         self.export = ToolButton("Export…", kind="filled")
@@ -125,13 +125,13 @@ class TimelineHeader(QWidget):
 
     @property
     def applied_filter(self) -> EventFilter:
-        """`filter`, with the opened node in place of its own nodes."""
+        """The effective filter: `filter`, with its nodes overridden by the opened node, if any."""
         if self._view.node is None:
             return self.filter
         return replace(self.filter, nodes=frozenset({self._view.node}))
 
     def clear(self) -> None:
-        """Clear the search filter, and uncheck all buttons that filter by kind of row."""
+        """Clear the search filter and uncheck all chips."""
         self.choose(EventFilter())
         self.chips.choose()
 
@@ -142,12 +142,12 @@ class TimelineHeader(QWidget):
         self._apply(event_filter)
 
     def choose_node(self, node: str | None) -> None:
-        """Filter by the node with this ID; None for all nodes. The other conditions of the filter are kept."""
+        """Filter by a node ID, or pass None for all nodes. Other filter conditions are kept."""
         self.choose(replace(self.filter, nodes=None if node is None else frozenset({node})))
 
     def focus_search(self) -> None:
-        """Open the search field."""
-        # The window may get the focus later, as after the command palette.
+        """Show and focus the search field."""
+        # The window may not get the focus until later, e.g. after the command palette closes.
         self._is_typing = True
         self._show_filter()
         self.search.setFocus(Qt.FocusReason.ShortcutFocusReason)
@@ -157,8 +157,8 @@ class TimelineHeader(QWidget):
         """Show a message beside the search field.
 
         Args:
-            message: A sentence; "" removes the current message.
-            is_error: Style the message as a problem, and keep `show_counts` from replacing it with a count.
+            message: The text to show, or "" to clear it.
+            is_error: Whether to style the message as an error and keep `show_counts` from replacing it with a count.
         """
         self._has_error = is_error
         self._has_message = bool(message)
@@ -167,12 +167,12 @@ class TimelineHeader(QWidget):
         self._show_filter()
 
     def show_counts(self, counts: Mapping[RowKind, int | None], listed: Collection[RowKind], problem: str) -> None:
-        """Show beside the search field how many rows match the filter.
+        """Show the number of matching rows beside the search field.
 
         Args:
             counts: The matches per kind. A missing kind is still being counted; None means that it is not counted.
             listed: The kinds that the timeline lists. Matches of other kinds are mentioned separately.
-            problem: An error to show instead; "" for none.
+            problem: An error to show instead, or "".
         """
         if problem:
             self.show_message(problem, is_error=True)
@@ -191,14 +191,14 @@ class TimelineHeader(QWidget):
             self.show_message(text)
 
     def show_new_incidents(self, count: int) -> None:
-        """Show the number of incidents that the user has not seen on a button, as `3 new`; 0 hides the button."""
+        """Show the unseen incident count on its button, such as `3 new`. A count of 0 hides the button."""
         self.unseen_button.show_parts(f"{count_text(count)} new", "warning")
         self.unseen_button.setAccessibleName(count_text(count, "new incident"))
         show_tip(self.unseen_button, self.unseen_button.accessibleName())
         self.unseen_button.setVisible(count > 0)
 
     def show_selection(self, summary: str) -> None:
-        """Show a summary of the selected rows; "" hides it."""
+        """Show a summary of the selected rows, or hide it if `summary` is empty."""
         self.selection.setText(summary)
         self.selection.setVisible(bool(summary))
 
@@ -207,7 +207,7 @@ class TimelineHeader(QWidget):
         if self.chips.kinds & {RowKind.OUTAGES, RowKind.FAULTS}:
             self.faults_chosen.emit()
 
-    # The search field
+    # Search field
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed = event_filter != self.filter
@@ -242,14 +242,14 @@ class TimelineHeader(QWidget):
             self._typing_timer.start()
 
     def _on_completed(self, text: str) -> None:
-        """Apply a completed value; after a completed key, offer its values."""
+        """Apply the chosen completion. If it is a key, offer completions for its values."""
         self.search.setText(text)  # Qt does that only while the field has the focus
         self._on_typed(text)
         if text.endswith(":"):
             self._completer.complete()
 
     def _on_blurred(self) -> None:
-        # The list of completions and the menu of nodes also take the focus.
+        # The completion popup and the node menu also take the focus.
         is_opening_menu = self.nodes.underMouse() and self.applied_filter.nodes is None
         self._is_typing = is_opening_menu or QApplication.activePopupWidget() is not None
         self._show_filter()
@@ -259,7 +259,7 @@ class TimelineHeader(QWidget):
         self.left.emit()
 
     def _show_filter(self) -> None:
-        """Show the second line while the filter is in use, and the node that is selected."""
+        """Update the node button, and show the second row while the filter is in use."""
         is_in_use = self.applied_filter != EventFilter() or self._is_typing or self._has_message
         self.search.setVisible(is_in_use or self._is_field_inline)
         self.nodes.setVisible(is_in_use)
@@ -331,7 +331,7 @@ class TimelineHeader(QWidget):
         return super().event(event)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Follow the font size of the window, and the room."""
+        """Adapt the fonts and labels to the new width."""
         super().resizeEvent(event)
         has_words = self._has_words
         self._title.setVisible(has_words or (self.more_graphs.isHidden() and self.width() >= scaled(_TITLE_FROM_PX)))

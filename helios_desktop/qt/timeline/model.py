@@ -1,4 +1,4 @@
-"""The lines of the timeline as a list model: rows, grouped rows and the headings of days."""
+"""Qt list model for timeline rows, row groups and day headings."""
 
 from collections.abc import Container, Iterator, Sequence
 from itertools import groupby
@@ -15,14 +15,14 @@ from helios_desktop.qt.widgets.labels import plain_tip
 
 
 class Line(NamedTuple):
-    """One line of the timeline: a row, a group of rows, or the heading of a day.
+    """One displayed line of the timeline: a row, a row group or a day heading.
 
     Attributes:
-        row: The row, the summary of the group, or the row below the heading.
-        heading: The day if the line is a heading; otherwise "".
-        grouped: The rows of a group; empty for any other line.
-        is_open: The group is expanded, so its rows follow as lines of their own.
-        is_inside: The line is a row of an expanded group.
+        row: The row itself, the group's summary row, or the first row under the heading.
+        heading: The date text of a heading. Empty for other lines.
+        grouped: The rows of a group. Empty for other lines.
+        is_open: Whether the group is expanded, so that its rows follow as separate lines.
+        is_inside: Whether the line belongs to an expanded group.
     """
 
     row: Row
@@ -33,12 +33,12 @@ class Line(NamedTuple):
 
     @property
     def key(self) -> str:
-        """The identity of the line, which stays the same while other lines are added and removed."""
+        """Stable identifier, unaffected by inserting or removing other lines."""
         return f"day {self.heading}" if self.heading else self.row.key
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The nodes that the sentence is about. Of all that took part in an election, that is the winner."""
+        """The nodes that the line is about. For an election, only the winner."""
         if self.row.is_election:
             return next((row.nodes for row in self.grouped if row.is_election), self.row.nodes)
         return self.row.nodes
@@ -53,21 +53,22 @@ class TimelineModel(QAbstractListModel):
 
     about_to_change = Signal()
     changed = Signal()
-    """`show` has finished inserting and removing lines. `about_to_change` is emitted before it begins."""
+    """Emitted after `show` inserts, moves or removes lines. Preceded by `about_to_change`."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
         self._groups: Sequence[RowGroup] = ()
-        self._opened: set[str] = set()  # keys of the rows inside, because a grouped row can grow at both ends
+        self._opened: set[str] = set()  # keys of member rows, because a group can grow at both ends
         self.lines: list[Line] = []
         self.places: dict[str, int] = {}
-        """The numbers of the lines by their keys."""
+        """Mapping from line key to index."""
 
     def show(self, groups: Sequence[RowGroup]) -> None:
         """Replace all lines with `groups`, newest first, as from `group_repeats`. Expanded groups stay expanded."""
         self._groups = groups
-        lines_by_key = {line.key: line for line in self._lines()}  # a clock that was set back repeats a day
+        # deduplicate: setting the clock back can repeat a day.
+        lines_by_key = {line.key: line for line in self._lines()}
         lines = list(lines_by_key.values())
 
         places = {line.key: place for place, line in enumerate(lines)}
@@ -94,7 +95,7 @@ class TimelineModel(QAbstractListModel):
                 self.endRemoveRows()
 
     def _arrange(self, lines: Sequence[Line]) -> None:
-        """Insert the new lines, and move those whose time has changed."""
+        """Insert new lines, and move existing lines whose time has changed."""
         root = QModelIndex()
         start = 0
         for is_new, group in groupby(lines, lambda line: line.key not in self.places):
@@ -113,7 +114,7 @@ class TimelineModel(QAbstractListModel):
             start += len(run)
 
     def toggle(self, line: Line) -> None:
-        """Expand or collapse the group of repeated rows that `line`, an element of `lines`, stands for."""
+        """Expand or collapse a group. `line` must be an element of `lines`."""
         keys = {row.key for row in line.grouped}
         if line.is_open:
             self._opened -= keys
@@ -153,12 +154,12 @@ class TimelineModel(QAbstractListModel):
         return 0 if parent.isValid() else len(self.lines)
 
     def flags(self, index: Index) -> Qt.ItemFlag:
-        """Let the arrow keys skip headings."""
+        """Return the item flags. Headings are disabled so that the arrow keys skip them."""
         is_row = index.isValid() and not self.lines[index.row()].heading
         return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable if is_row else Qt.ItemFlag.NoItemFlags
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return a line's text for Qt's display, accessibility or tool tip role; None for other roles."""
+        """Return a line's text for the display, accessibility and tooltip roles, or None for other roles."""
         line = self.lines[index.row()]
         if role == Qt.ItemDataRole.DisplayRole:
             return line.heading or line.row.text
@@ -169,6 +170,6 @@ class TimelineModel(QAbstractListModel):
         return None
 
     def text_of(self, row: Row) -> str:
-        """Return a row as one line of plain text: date and time, sentence, and duration if any."""
+        """Format a row as one line of plain text: timestamp, message and duration, if any."""
         at = date_time_text(row.at_ns, clock_style(self._view.times), digits=3, with_zone=True)
         return "  ".join(filter(None, (at, row.text, row.duration)))

@@ -1,4 +1,4 @@
-"""The loaded page of the timeline, and the loading of the next one. Nothing here knows a widget."""
+"""Hold the current timeline page and load new pages in the background, independently of any widget."""
 
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -22,38 +22,38 @@ from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import LatestTask, Tasks
 
 _DELAY_MS: Final = 200
-"""The rows of a selected range are loaded as soon as the wheel has stopped for this long."""
+"""Debounce delay before loading rows after the time range changes, e.g. during wheel zooming."""
 
 
 class _Origin(NamedTuple):
-    """Where the rows come from: a file, the memory of a live cluster, or both."""
+    """Source of the rows: a file, a live cluster's in-memory log, or both."""
 
     path: Path | None = None
     live: ClusterSource | None = None
 
 
 class PageStore(QObject):
-    """Holds the loaded page of the timeline, and loads the next in the background. Call `close` at the end.
+    """Store for the current timeline page, with background loading. Call `close` when done.
 
     Args:
-        view: Supplies the cluster or recording.
-        tasks: Runs the loading.
-        parent: The owner.
+        view: The shared view state.
+        tasks: The task group for background loads.
+        parent: The parent object.
 
     Attributes:
-        page: The rows that were loaded last.
-        is_valid: `page` was loaded after the last `invalidate`, so the next page can build on it.
-        totals: The counts by kind of the last page without a filter; None until such a page is loaded.
-        read_error: Why the file cannot be read, for the user; "" if it can.
-        is_loading: Another page is being loaded, or will be after `postpone`.
+        page: The most recently loaded page.
+        is_valid: Whether `page` was loaded after the last `invalidate`, so that the next page can extend it.
+        totals: Row counts by kind from the last unfiltered page, or None until one is loaded.
+        read_error: A user-facing message if the file cannot be read. Empty otherwise.
+        is_loading: Whether a load is running or has been postponed.
     """
 
     query_needed = Signal()
-    """The owner must load its query from the start, because a source was opened or the delay of `postpone` is over."""
+    """Emitted when the owner must reload its query, after a source is opened or the `postpone` delay expires."""
     periodic_counted = Signal()
-    """`counts` now has the periodic messages, which are counted after the page."""
+    """Emitted when `counts` includes the periodic messages, which are counted after the page loads."""
     failed = Signal(object)
-    """A load has ended with this exception: a `PatternError`, or else the cause of `read_error`."""
+    """Emitted with the exception when a load fails: a `PatternError` or the cause of `read_error`."""
 
     def __init__(self, view: ViewContext, tasks: Tasks, parent: QObject) -> None:
         super().__init__(parent)
@@ -74,7 +74,7 @@ class PageStore(QObject):
         self._delay_timer = QTimer(self, singleShot=True, interval=_DELAY_MS)
         self._delay_timer.timeout.connect(self.query_needed)
 
-    # The source
+    # Source
 
     @property
     def is_open(self) -> bool:
@@ -83,17 +83,17 @@ class PageStore(QObject):
 
     @property
     def has_source_changed(self) -> bool:
-        """Whether the view has another cluster or file than at the last `open`."""
+        """Whether the view's cluster or file has changed since the last `open`."""
         return self._origin != self._wanted_origin()
 
     def open(self) -> None:
-        """Open the view's cluster or file anew, and emit `query_needed`."""
+        """Open or reopen the view's cluster or file, and emit `query_needed`."""
         self._origin = self._wanted_origin()
         self.read_error = ""
         self._open(self._origin.path)
 
     def close(self) -> None:
-        """Cancel the loading, and close the file."""
+        """Cancel any pending load and close the file."""
         self._load_task.cancel()
         if self._loader is not None:
             self._loader.close()
@@ -104,7 +104,7 @@ class PageStore(QObject):
         self.is_loading = False
 
     def read_event(self, number: int) -> Event | None:
-        """Return an event from memory, or else from the file; None if it was deleted or cannot be read."""
+        """Look up an event in memory, then in the file. Return None if it was deleted or cannot be read."""
         source = self._view.source
         event = None if source is None else source.log.get(number)
         if event is None and self._file is not None:
@@ -123,23 +123,23 @@ class PageStore(QObject):
             self._loader = Loader(path, self._origin.live)
         self.query_needed.emit()
 
-    # The page
+    # Current page
 
     def may_lack(self, at_ns: EpochNs) -> bool:
-        """Return whether rows of this time may be missing from the page."""
+        """Return whether rows at `at_ns` may be missing from the loaded page."""
         rows = self.page.rows
         if not self.is_valid or not rows:
             return True
         return at_ns >= rows[0].at_ns or (self.page.has_older and at_ns <= rows[-1].at_ns)
 
     def needs_refresh(self, query: Query) -> bool:
-        """Return whether a valid page is loaded, but `query` may have other rows by now."""
+        """Return whether the page is valid but may be stale, because the source is live or the query changed."""
         if self.is_loading or not self.is_valid:
             return False
         return self._origin.live is not None or query != self._last_query
 
     def counts(self, query: Query) -> dict[RowKind, int | None]:
-        """Return the matches per kind. A missing kind is still being counted; None means that it is not counted."""
+        """Return the match count for each kind. A missing key means still counting, and None means not counted."""
         counts: dict[RowKind, int | None] = {}
         if self.is_valid:
             counts = {kind: self.page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC}
@@ -148,12 +148,12 @@ class PageStore(QObject):
         return counts
 
     def clear(self) -> None:
-        """Forget the page and the totals."""
+        """Discard the page and the totals."""
         self.page = Page()
         self.totals = None
 
     def invalidate(self) -> None:
-        """Make the next `load` start from nothing. `page` stays until then."""
+        """Make the next `load` start from scratch. `page` remains available until then."""
         self._delay_timer.stop()
         self.is_valid = False
         self._periodic_count = None
@@ -161,18 +161,18 @@ class PageStore(QObject):
     # Loading
 
     def postpone(self) -> None:
-        """Cancel the loading, and emit `query_needed` once this has not been called for a moment."""
+        """Cancel any pending load, and emit `query_needed` after a debounce delay."""
         self._load_task.cancel()
         self.is_loading = self.is_open
         self._delay_timer.start()
 
     def load(self, query: Query, make_page: Callable[[Pager], Page], on_loaded: Callable[[Page], None]) -> None:
-        """Start to load a page, and cancel any earlier load. Do nothing unless a source is open.
+        """Start loading a page, cancelling any earlier load. Do nothing unless a source is open.
 
         Args:
-            query: Selects the rows.
-            make_page: Computes the page in a thread, such as `Pager.newest`.
-            on_loaded: Called when `page` was replaced, with its value before.
+            query: The query to run.
+            make_page: A function that computes the page in a worker thread, such as `Pager.newest`.
+            on_loaded: Called with the previous page once `page` has been replaced.
         """
         if self._loader is None:
             return
@@ -197,7 +197,7 @@ class PageStore(QObject):
             self._keep(query, page)
             on_loaded(old_page)
 
-            if _counts_periodic(query) and not self.is_loading:  # this can take long, so any other page cancels it
+            if _counts_periodic(query) and not self.is_loading:  # can be slow, so the next load cancels it
                 counts = await loader.run(lambda timeline: timeline.counts(query.filter, {RowKind.PERIODIC}))
                 self._periodic_count = counts[RowKind.PERIODIC]
                 self.periodic_counted.emit()
@@ -225,5 +225,8 @@ class PageStore(QObject):
 
 
 def _counts_periodic(query: Query) -> bool:
-    """With a filter, each periodic message must be decoded to be counted. That is only worth it if they are listed."""
+    """Return whether to count periodic messages for this query.
+
+    Filtering requires decoding every message, which is only worthwhile if they are listed.
+    """
     return RowKind.PERIODIC in query.listed_kinds or without_range(query.filter) == EventFilter()

@@ -1,4 +1,4 @@
-"""The timeline: the rows that chips, text and time range select, newest first."""
+"""Timeline panel that lists events newest first, filtered by kind, text and time range."""
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -33,20 +33,22 @@ from helios_system.tasks import Tasks
 
 
 class TimelinePanel(QWidget):
-    """The timeline with its header. It is not refreshed while hidden. Call `close_files` before the event loop ends.
+    """Widget that combines the timeline list and its header.
+
+    It is not refreshed while hidden. Call `close_files` before the event loop ends.
 
     Args:
-        view: Supplies the cluster or recording.
-        tasks: Runs the loading and the exports.
-        length_s: Returns the length of the graphs' range if the user has chosen it; otherwise None.
-        known_s: Returns the start and the end of all data.
+        view: The shared view state.
+        tasks: The task group for loads and exports.
+        length_s: A function that returns the user-chosen duration of the graphs' range, or None.
+        known_s: A function that returns the time range of all data.
     """
 
     page_changed = Signal()
     incidents_seen = Signal()
-    """The user has asked for outages or faults."""
+    """Emitted when the user filters by outages or faults."""
     new_incident_requested = Signal()
-    """The user has clicked the count of new incidents."""
+    """Emitted when the user clicks the new incident count."""
 
     def __init__(
         self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None], known_s: Callable[[], RangeS]
@@ -65,7 +67,7 @@ class TimelinePanel(QWidget):
         self._store = PageStore(view, tasks, self)
         self._is_refresh_pending = False
 
-        # These keep the panel from reacting to signals that it has caused itself.
+        # Re-entrancy guards, so that the panel ignores signals that it triggered itself.
         self._is_opening = False
         self._is_showing = False
 
@@ -73,7 +75,7 @@ class TimelinePanel(QWidget):
         self._connect()
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the timeline's window-wide actions: find, enlarge, export, and those that copy the selected rows."""
+        """Return the timeline's window-level actions: find, enlarge, export and copy."""
         return (
             Action(
                 id="timeline.find",
@@ -111,24 +113,24 @@ class TimelinePanel(QWidget):
 
     @property
     def page(self) -> Page:
-        """The loaded rows."""
+        """The currently loaded page."""
         return self._store.page
 
     @property
     def totals(self) -> Mapping[RowKind, int] | None:
-        """The counts by kind of the last page without a filter; None until such a page is loaded."""
+        """Row counts by kind from the last unfiltered page, or None until one is loaded."""
         return self._store.totals
 
     @property
     def is_loading(self) -> bool:
-        """Whether another page is being loaded."""
+        """Whether a page is being loaded."""
         return self._store.is_loading
 
     @property
     def query(self) -> Query:
-        """The query from the checked kinds, the search field and the graphs' time range.
+        """The current query, built from the chips, the search field and the graphs' time range.
 
-        A start or an end in the search field replaces the graphs' range.
+        A `since:` or `until:` term in the search field overrides the graphs' range.
         """
         event_filter = self.header.applied_filter
         if event_filter.since_ns is None and event_filter.until_ns is None:
@@ -146,19 +148,19 @@ class TimelinePanel(QWidget):
         return None, None
 
     def incidents(self) -> Sequence[Incident]:
-        """Return all incidents, oldest first, also those that the filter hides."""
+        """Return all incidents, oldest first, regardless of the filter."""
         return self.page.incidents
 
     def read(self, number: int) -> Event | None:
-        """Return the event `number` (see `Row.event`) from memory, or else with a blocking read of the file.
+        """Look up an event by its `Row.event` number. Blocks on a file read if the event is not in memory.
 
         Returns:
-            The event; None if it was deleted or the file cannot be read.
+            The event, or None if it was deleted or the file cannot be read.
         """
         return self._store.read_event(number)
 
     def show_source(self) -> None:
-        """Clear and reload the list if the view has another cluster or file. Call it after the source has changed."""
+        """Clear and reload the list if the view's cluster or file has changed."""
         if self._store.has_source_changed:
             self._store.clear()
             self.page_changed.emit()
@@ -166,20 +168,20 @@ class TimelinePanel(QWidget):
             self.reload()
 
     def reload(self) -> None:
-        """Read everything again, as is necessary if events were added before the first one."""
+        """Reload the whole timeline. Required after events are inserted before the first event."""
         if self._store.read_error:
             self.header.show_message("")
         self._store.open()
 
     def refresh(self) -> None:
-        """Start to load new rows in the background. Call it regularly.
+        """Start loading new rows in the background. Call this periodically.
 
-        While the panel is hidden, this only loads for a selected time, whose headline is made from the rows.
+        While the panel is hidden, rows are loaded only if a time is selected, since its headline is derived from them.
         """
         if not self.isVisible() and self._view.navigator.selected is None:
             return
         if self._store.has_source_changed:
-            self.reload()  # the recording has begun or ended
+            self.reload()  # recording has started or stopped
 
         self._is_refresh_pending = self.is_loading
         if self._store.needs_refresh(self.query):
@@ -189,14 +191,14 @@ class TimelinePanel(QWidget):
         """Load the rows around a time in the background, and scroll to them.
 
         Args:
-            at_ns: The time.
+            at_ns: The time to scroll to.
             is_wanted: The first loaded row for which this returns True is selected.
         """
 
         def show() -> None:
             if not self.rows.select(is_wanted):
                 self.rows.scroll_to(at_ns)
-            elif self.rows.verticalScrollBar().value():  # at the top, the list keeps following
+            elif self.rows.verticalScrollBar().value():  # stay at the top to keep following new rows
                 self.rows.scrollTo(self.rows.currentIndex(), RowList.ScrollHint.PositionAtCenter)
 
         if self._store.may_lack(at_ns):
@@ -205,7 +207,7 @@ class TimelinePanel(QWidget):
             self._load(Pager.held, then=show)
 
     def step_to_incident(self, step: int) -> None:
-        """Open the next incident (1) or the previous one (-1), from the selected row or the selected time."""
+        """Open the next (`step=1`) or previous (`step=-1`) incident, relative to the current selection."""
         view = self._view
         row = self.rows.current
         from_ns: EpochNs | None
@@ -214,7 +216,7 @@ class TimelinePanel(QWidget):
         elif row is None:
             from_ns = view.navigator.selected_ns
         elif row.incident is not None:
-            from_ns = row.incident.since_ns  # an incident can begin before its row, with an outage
+            from_ns = row.incident.since_ns  # an outage may start the incident before this row
         else:
             from_ns = row.at_ns
 
@@ -230,7 +232,7 @@ class TimelinePanel(QWidget):
             view.navigator.open_incident(candidates[0])
 
     def open_export(self) -> ExportDialog | None:
-        """Open and return the export dialog for `query`, without waiting; None if no cluster or file is shown."""
+        """Open the export dialog without blocking. Return the dialog, or None if there is no source."""
         if self._view.source is None:
             return None
         dialog = ExportDialog(self._view, self._tasks, self.query, self, selected_rows=self.rows.selected_rows())
@@ -239,14 +241,14 @@ class TimelinePanel(QWidget):
         return dialog
 
     def close_files(self) -> None:
-        """Close the journal. Nothing can be shown after that."""
+        """Close the journal. The panel cannot load rows afterwards."""
         self._store.close()
 
-    # Which rows to load
+    # Loading
 
     @property
     def _is_held(self) -> bool:
-        """Whether new rows are only counted, so that the list does not move."""
+        """Whether the list is frozen, so that new rows are counted but not inserted."""
         if not self._store.is_valid:
             return False
         is_scrolled = self.rows.verticalScrollBar().value() > 0
@@ -254,11 +256,11 @@ class TimelinePanel(QWidget):
 
     @property
     def _is_reading(self) -> bool:
-        """Whether a row is selected among periodic messages, which arrive so fast that it would leave the view."""
+        """Whether a row is selected while periodic messages are listed, which would quickly push it out of view."""
         return self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
 
     def show_query(self) -> None:
-        """Load the rows of `query` from the start: those around the selection, or else the newest."""
+        """Reload `query` from scratch, showing the rows around the selection or else the newest rows."""
         self._store.invalidate()
 
         at_ns = _time_of_selection(self._view.nav_state)
@@ -347,7 +349,7 @@ class TimelinePanel(QWidget):
         self.rows.offer_older(has_older=page.has_older)
         self.rows.show_notice("" if page.rows else self._empty_notice(query))
         if self._view.times is not clock_style(self._view.times):
-            self.rows.viewport().update()  # the times are ages
+            self.rows.viewport().update()  # relative times need repainting
 
     def _show_counts(self, query: Query) -> None:
         counts = self._store.counts(query)
@@ -392,7 +394,7 @@ class TimelinePanel(QWidget):
             self.rows.viewport().update()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Show the columns that have room."""
+        """Recompute which columns fit."""
         super().resizeEvent(event)
         self._show_columns()
 
@@ -429,7 +431,7 @@ class TimelinePanel(QWidget):
         self.new_incident_requested.emit()
 
     def _open_row(self, row: Row) -> None:
-        self._is_opening = True  # the row is selected already, and must stay under the pointer
+        self._is_opening = True  # the row is already selected and must stay under the cursor
         try:
             self._view.navigator.open_row(row)
         finally:

@@ -1,4 +1,4 @@
-"""Paints a line of the timeline: time, symbol, sentence and duration, and if it is enlarged, node and type."""
+"""Paint timeline lines: time, icon, message and duration, plus node and type columns when enlarged."""
 
 from functools import cache
 from math import ceil
@@ -36,11 +36,11 @@ _SYMBOLS: Final = {
 
 
 class RowDelegate(QStyledItemDelegate):
-    """Paints the lines of a `TimelineModel`.
+    """Item delegate that paints the lines of a `TimelineModel`.
 
     Attributes:
-        pointed: The key of the line whose time is under the pointer on a graph, or None.
-        columns: The widths of the columns; None unless the timeline is enlarged.
+        pointed: The key of the line to highlight while the user hovers over a graph, or None.
+        columns: The column widths, or None unless the timeline is enlarged.
     """
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
@@ -90,7 +90,7 @@ class RowDelegate(QStyledItemDelegate):
         centre = QPointF(left - scaled(ICON_PX), area.center().y())
         if line.is_inside:
             painter.fillRect(QRectF(centre.x(), area.top(), 1, area.height()), theme.mark)
-        elif row.kind is not RowKind.PERIODIC:  # a dot on each of these would hide the symbols between them
+        elif row.kind is not RowKind.PERIODIC:  # dots on periodic rows would drown out the other icons
             symbol = _symbol(row)
             if row.is_election:
                 colour = theme.accent
@@ -124,7 +124,7 @@ class RowDelegate(QStyledItemDelegate):
         _write(painter, left, area, rest, plain, muted)
 
     def _draw_columns(self, painter: QPainter, line: Line, area: QRectF, px: int) -> float:
-        """Draw what stands before the symbol, and return the x of its right end."""
+        """Draw the time, node and type columns, and return the x coordinate of their right edge."""
         theme = self._view.theme
         font = ui_font(px)
         columns = self.columns or Columns(time=round(measure_text("by 00:00:00", px)))
@@ -132,7 +132,7 @@ class RowDelegate(QStyledItemDelegate):
         time = self._time(line.row)
         _write(painter, OUTDENT, area, time, font, theme.text_secondary)
         left: float = OUTDENT + columns.time
-        if time.count(":") > 2:  # in the repeated hour of autumn, a time has its UTC offset
+        if time.count(":") > 2:  # ambiguous times at the end of DST include a UTC offset
             left += measure_text("+00:00", px)
 
         if columns.node and line.nodes:
@@ -147,7 +147,7 @@ class RowDelegate(QStyledItemDelegate):
         return left + columns.type
 
     def _node(self, nodes: tuple[str, ...], px: int, room_px: int) -> tuple[str, QColor]:
-        """Return a node's name and the colour of its card. Several are only counted, as the sentence names them."""
+        """Return the node column's text and colour. Multiple nodes are shown as a count, as the message names them."""
         view = self._view
         theme = view.theme
         if len(nodes) > 1:
@@ -155,11 +155,11 @@ class RowDelegate(QStyledItemDelegate):
 
         (node,) = nodes
         name = fit_name(view.names, node, px, room_px, QFont.Weight.Normal)
-        colour = view.colours_with(()).get(node)  # a row can name anything, and must not use up a colour
+        colour = view.colours_with(()).get(node)  # don't allocate colours for arbitrary names in rows
         return name, theme.text_secondary if colour is None else theme.member_colour(colour)
 
     def _subject(self, row: Row) -> str:
-        """Return the beginning of the sentence, without a label that only repeats the column of the node."""
+        """Return the row's subject, dropping the node prefix if the node column already shows it."""
         if self.columns is not None and self.columns.node and len(row.nodes) == 1:
             return row.subject.removeprefix(f"{row.nodes[0]}: ")
         return row.subject
@@ -169,20 +169,20 @@ class RowDelegate(QStyledItemDelegate):
         if view.times is TimeStyle.RELATIVE:
             return age_text(view.end_ns - row.at_ns)
 
-        # The beginning of a fault or an outage is not known to the millisecond.
+        # Fault and outage start times do not have millisecond precision.
         has_milliseconds = self.columns is not None and row.event is not None
         return time_text(row.at_ns, view.times, digits=3 if has_milliseconds else 0)
 
 
 def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_px: float) -> tuple[str, str]:
-    """Return `subject` and `rest`, cut with an ellipsis so that they fit into one line.
+    """Elide `subject` and `rest` so that they fit on one line.
 
     Args:
-        subject: The beginning of the sentence.
-        rest: The remainder, which follows after a space and is cut first.
+        subject: The main part of the message.
+        rest: The remainder, which follows a space and is elided first.
         subject_font: The font of `subject`.
         rest_font: The font of `rest`.
-        room_px: The width for both parts.
+        room_px: The available width for both parts.
     """
     metrics = QFontMetricsF(subject_font)
     rest_px = room_px - metrics.horizontalAdvance(f"{subject} ")

@@ -1,4 +1,4 @@
-"""The list of the timeline: a click opens a row, and the arrows then step through the rows."""
+"""Timeline list view with mouse and keyboard navigation."""
 
 import time
 from collections import deque
@@ -23,31 +23,31 @@ from helios_desktop.qt.widgets.dialogs import Index
 from helios_protocol.timestamps import EpochNs
 
 _MAX_PAINTS: Final = 32
-"""Rows are added at most ten times per second, so this many paints cover `_MAX_DELAY_MS`."""
+"""Size of the paint history. Rows are added at most ten times per second, so this covers `_MAX_DELAY_MS`."""
 _MAX_DELAY_MS: Final = 3_000
 _OPEN_KEYS: Final = (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space)
 
 
 class RowList(QListView):
-    """The list view of the timeline. It keeps its selection and scroll position when rows change.
+    """Timeline list view that preserves its selection and scroll position when rows change.
 
-    A click, Enter, Right and Left expand and collapse a group.
+    Groups are expanded and collapsed by clicking, or with the Enter, Right and Left keys.
     """
 
     opened = Signal(object)
-    """The user has gone to this `Row`."""
+    """Emitted with the `Row` that the user clicked or navigated to."""
     copy_requested = Signal()
     pointed = Signal(object)
-    """The time under the pointer (`EpochNs`); None if there is none."""
+    """Emitted with the hovered row's time (`EpochNs`), or None if no row is hovered."""
 
     def __init__(self, view: ViewContext, model: TimelineModel) -> None:
         super().__init__()
         self._view = view
         self._model = model
         self._is_silent = False
-        self._anchors: list[str] | None = None  # the keys in view, while the model changes
+        self._anchors: list[str] | None = None  # visible keys, saved during a model change
         self._was_selection_in_view = False
-        self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)  # the time in ms, and the keys in view
+        self._paints = deque[tuple[int, list[str]]](maxlen=_MAX_PAINTS)  # (time in ms, visible keys)
 
         self.delegate = RowDelegate(view, model)
         self.setItemDelegate(self.delegate)
@@ -67,18 +67,18 @@ class RowList(QListView):
         model.changed.connect(self._keep_position)
 
         self.older = QPushButton("Older rows", self)
-        """Stands in for scrolling, if the loaded rows all fit."""
+        """Button that loads older rows when the list is too short to scroll."""
         self.older.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.older.hide()
 
     @property
     def current(self) -> Row | None:
-        """The row at the keyboard cursor; None if that row is not selected."""
+        """The row at the keyboard cursor, or None if that row is not selected."""
         index = self.currentIndex()
         return self._model.lines[index.row()].row if self.selectionModel().isSelected(index) else None
 
     def selected_rows(self) -> list[Row]:
-        """Return the selected rows from top to bottom, each once. A selected group is replaced by its rows."""
+        """Return the selected rows from top to bottom, with groups expanded and duplicates removed."""
         rows_by_key = {}
         for place in sorted(index.row() for index in self.selectedIndexes()):
             line = self._model.lines[place]
@@ -87,12 +87,12 @@ class RowList(QListView):
         return list(rows_by_key.values())
 
     def selection_summary(self) -> str:
-        """Return the selection's size and time span, like `3 rows over 4.2 s`; "" unless several lines are selected."""
+        """Summarize the selection, such as `3 rows over 4.2 s`. Return "" if fewer than two lines are selected."""
         lines = [self._model.lines[index.row()] for index in self.selectedIndexes()]
         if len(lines) < 2:
             return ""
 
-        # `selected_rows` expands bundled floods, which is too slow for every refresh.
+        # `selected_rows` expands bundles, which is too slow for every refresh.
         rows = {row.key: row for line in lines for row in line.grouped or (line.row,)}.values()
         count = sum(row.count for row in rows)
         times_ns = [row.at_ns for row in rows]
@@ -124,10 +124,10 @@ class RowList(QListView):
             self.scrollTo(self._model.index(place), QAbstractItemView.ScrollHint.PositionAtCenter)
 
     def point(self, at_ns: EpochNs | None) -> None:
-        """Highlight the row of the fault at a time, or else the visible row that is nearest to it.
+        """Highlight the fault row that covers `at_ns`, or else the nearest visible row.
 
         Args:
-            at_ns: The time. None, or a time outside the visible rows, highlights no row.
+            at_ns: The hovered time. None, or a time outside the visible rows, clears the highlight.
         """
         key = None if at_ns is None else self._key_at(at_ns)
         if key != self.delegate.pointed:
@@ -145,7 +145,7 @@ class RowList(QListView):
         return None
 
     def offer_older(self, *, has_older: bool) -> None:
-        """Show the button for older rows if there are any, and scrolling cannot load them."""
+        """Show the *Older rows* button if older rows exist but the list is too short to scroll."""
         self.older.setVisible(has_older and not self.verticalScrollBar().maximum())
         self._place_button()
 
@@ -154,7 +154,7 @@ class RowList(QListView):
         self.older.move((self.width() - self.older.width()) // 2, self.height() - self._row_px)
 
     def show_notice(self, text: str) -> None:
-        """Show a placeholder sentence that explains why the list is empty. Pass "" once the list has rows."""
+        """Show placeholder text that explains why the list is empty. Pass "" once the list has rows."""
         if text != self.accessibleDescription():
             self.setAccessibleDescription(text)
             self.viewport().update()
@@ -171,7 +171,7 @@ class RowList(QListView):
 
     @contextmanager
     def _silently(self) -> Iterator[None]:
-        """Change the list without reporting that the user did."""
+        """Suppress the `opened` signal during programmatic selection changes."""
         was_silent = self._is_silent
         self._is_silent = True
         try:
@@ -191,7 +191,10 @@ class RowList(QListView):
         self._was_selection_in_view = self.current is not None and self.viewport().rect().contains(middle)
 
     def _keep_position(self) -> None:
-        """Keep the same rows in view, above all the selected one. Qt keeps the number of the top row."""
+        """Restore the scroll position after a model change, keeping the selected row visible.
+
+        Qt only preserves the index of the top row.
+        """
         anchors = self._anchors or []
         self._anchors = None
         places = self._model.places
@@ -213,8 +216,8 @@ class RowList(QListView):
             self.opened.emit(line.row)
 
     def _pressed_line(self, event: QMouseEvent) -> Line | None:
-        """Return what was painted under the pointer: the event may have waited while rows were added."""
-        # Both clocks count milliseconds since the system started, the event's in 32 bits. Synthetic events lack it.
+        """Return the line that was under the cursor at click time. Rows may have shifted while the event was queued."""
+        # Both clocks count milliseconds since boot; the event's wraps at 32 bits. Synthetic events have no timestamp.
         now_ms = time.monotonic_ns() // 1_000_000
         waited_ms = (now_ms - event.timestamp()) % 2**32
         keys: list[str] = []
@@ -232,21 +235,21 @@ class RowList(QListView):
         return None if line.heading else line
 
     def currentChanged(self, current: Index, previous: Index) -> None:
-        """Open the row that the user has stepped to."""
+        """Open the row that the user navigated to."""
         super().currentChanged(current, previous)
         if not self._is_silent and self._anchors is None and current.isValid():
             line = self._model.lines[current.row()]
-            # For a group, open the row that has the event of its summary.
+            # For a group, open the row that its summary is based on.
             row = next((row for row in line.grouped if row.event == line.row.event), line.row)
             self.opened.emit(row)
 
     def focusInEvent(self, event: QFocusEvent) -> None:
-        """Let Qt make the first row the current one, which is no selection by the user."""
+        """Accept the focus without opening the first row, which Qt automatically makes current."""
         with self._silently():
             super().focusInEvent(event)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Open a row."""
+        """Open the clicked row, or only update the selection for a right click or a click with modifiers."""
         line = self._pressed_line(event)
         if line is None:
             return
@@ -262,25 +265,25 @@ class RowList(QListView):
             self._open(line)
 
     def mouseReleaseEvent(self, _event: QMouseEvent) -> None:
-        """Do nothing: another row may be under the pointer by now."""
+        """Ignore the release, since a different row may now be under the cursor."""
 
     def mouseDoubleClickEvent(self, _event: QMouseEvent) -> None:
-        """Do nothing more than the first click did."""
+        """Ignore the second click of a double click."""
 
     def mouseMoveEvent(self, event: QMouseEvent) -> None:
-        """Report the time under the pointer. A drag selects nothing, because a click can move the rows."""
+        """Emit the hovered row's time. Drag selection is disabled because a click can shift the rows."""
         if not event.buttons():
             super().mouseMoveEvent(event)
             index = self.indexAt(event.position().toPoint())
             self.pointed.emit(self._model.lines[index.row()].row.at_ns if index.isValid() else None)
 
     def leaveEvent(self, event: QEvent) -> None:
-        """Report that no row is under the pointer."""
+        """Clear the hovered time."""
         super().leaveEvent(event)
         self.pointed.emit(None)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Open a row with Enter or Space, and copy the selection."""
+        """Handle the keys that open a row, toggle a group or copy the selection."""
         if self.currentIndex().isValid():
             line = self._model.lines[self.currentIndex().row()]
             toggle_key = Qt.Key.Key_Left if line.is_open else Qt.Key.Key_Right
@@ -294,10 +297,10 @@ class RowList(QListView):
             super().keyPressEvent(event)
 
     def keyboardSearch(self, search: str) -> None:
-        """Do nothing, so that typing by accident does not move the selection."""
+        """Disable type-ahead search, so that stray keystrokes do not move the selection."""
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        """Say why the list is empty, keep the buttons off the selected row, and remember which rows are visible."""
+        """Paint the list or its placeholder, position the *Older rows* button, and record the visible rows."""
         super().paintEvent(event)
         self._place_button()
         if not self._model.lines:
@@ -312,7 +315,7 @@ class RowList(QListView):
             self._paints.append((time.monotonic_ns() // 1_000_000, keys))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Follow the size of the window, which determines the height of rows, and keep the opened row in view."""
+        """Update the row height for the new window size, and keep the selected row in view."""
         super().resizeEvent(event)
         self.doItemsLayout()
         if self.current is not None and event.size().height() < event.oldSize().height():
