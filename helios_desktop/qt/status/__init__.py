@@ -1,1 +1,1 @@
-"""The status panels: a card for each node."""
+"""Status widgets: the cluster health header and the node cards."""

@@ -1,4 +1,4 @@
-"""What the card of each node says. Pure functions of the state."""
+"""Compute the contents of the node cards from the cluster state."""
 
 from collections.abc import Iterator
 from typing import Final, NamedTuple
@@ -26,13 +26,13 @@ _PAST_SYMBOLS: Final = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline
 
 
 class CardValue(NamedTuple):
-    """One value on the card of a node.
+    """A labelled value on a node card.
 
     Attributes:
         label: The name above the value, such as `Term`.
         text: The formatted value.
-        is_old: The value is the last one that was reported, and may not be true any more.
-        is_off: The subscription for the value is turned off.
+        is_old: Whether the value is stale.
+        is_off: Whether the value's subscription is turned off.
         priority: See `NodeValue.priority`.
     """
 
@@ -48,16 +48,16 @@ class Card(NamedTuple):
 
     Attributes:
         node: The full node ID.
-        symbol: A name from `icons.SHAPES`.
-        state: The node's role in words, or how the node was lost.
-        note: Shown beside the state: since when the node leads, or how old its values are; otherwise "".
+        symbol: An icon name from `icons.SHAPES`.
+        state: The node's role or failure state, as display text.
+        note: Optional text beside the state, giving the start of the node's leadership or the age of its data.
         values: The values, from left to right.
-        cause_parts: The cause of the node's problem, or why it has no `values`, and then details; otherwise empty.
-        is_lost: The node does not take part in the cluster.
-        is_past: All reports are stale, and `role` is the last one reported.
-        role: The node's role; unknown if it is lost.
-        has_problem: The node takes part in the cluster, but needs attention.
-        reported: When the status with these values arrived, as a sentence; "" without a status.
+        cause_parts: The node's problem or the reason that it has no `values`, followed by details. May be empty.
+        is_lost: Whether the node has stopped participating in the cluster.
+        is_past: Whether all reports are stale, in which case `role` is the last reported role.
+        role: The node's role. Unknown for a lost node.
+        has_problem: Whether the node is participating but needs attention.
+        reported: Text giving the arrival time of the status message, or "" if there is none.
     """
 
     node: str
@@ -74,19 +74,19 @@ class Card(NamedTuple):
 
     @property
     def cause(self) -> str:
-        """The cause with its details in one line."""
+        """The cause and its details, joined into one line."""
         return SEPARATOR.join(self.cause_parts)
 
     @property
     def text(self) -> str:
-        """The whole card in one line, with the full name."""
+        """One-line summary of the card, using the full node name."""
         title = f"{self.node}: {self.state} {self.note}".strip()
         values = (f"{value.label} {value.text}" for value in self.values)
         return ", ".join(_parts(title, self.cause, *values))
 
     @property
     def brief(self) -> str:
-        """One detail for the *All clusters* page: the cause, else the note, else a value such as `lag 3`; or ""."""
+        """Short detail for the *All clusters* page: the first available of cause, note and lag, or ""."""
         details = [*self.cause_parts, self.note]
         if self.role is not Role.LEADER:
             lags = (value for value in self.values if value.label == LAG.label and value.text != UNKNOWN)
@@ -95,12 +95,12 @@ class Card(NamedTuple):
 
 
 def cards_of(state: ClusterState, health: ClusterHealth, now_ns: EpochNs, times: TimeStyle) -> list[Card]:
-    """Return a card per member, in the order of their names.
+    """Build one card per member, sorted by name.
 
     Args:
         state: The state of the cluster.
-        health: The assessment of `state` at `now_ns`.
-        now_ns: The time up to which ages are counted.
+        health: The health evaluation of `state` at `now_ns`.
+        now_ns: The reference time for ages.
         times: The time format.
     """
     names = short_names(state.members)
@@ -126,7 +126,7 @@ def _reported_text(node: NodeState, times: TimeStyle) -> str:
 
 
 def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
-    """Return the last known role of a member, and its state in words. A member that was lost had no role."""
+    """Return a member's last known role and its display text. The role is unknown if the member was lost."""
     for span in reversed(state.role_spans.get(member.id, ())):
         if span.role is None:
             break
@@ -144,7 +144,7 @@ def _was_silent(member: MemberHealth, state: ClusterState) -> bool:
 
 
 def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
-    """Return the card with the error that its node sends instead of a status, if it does."""
+    """Add the node's error to the card, if the node is responding with an error instead of a status."""
     observer = observers_by_node(state.observers.values()).get(card.node)
     if observer is None or observer.error is None or not observer.has_error_for_status(now_ns):
         return card
@@ -155,7 +155,7 @@ def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
 
 
 def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:
-    """Return the card with what is wrong with a member that is not lost."""
+    """Add the health finding, if any, to the card of a member that is not lost."""
     if not member.label:
         return card
     for finding in health.findings:
@@ -181,7 +181,7 @@ def _lost_card(member: MemberHealth, state: ClusterState, health: ClusterHealth,
 
 
 def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
-    """Return the card of a member that is not lost."""
+    """Build the card for a member that is not lost."""
     node = state.nodes[member.id]
     is_past = member.is_unknown
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None

@@ -1,4 +1,4 @@
-"""The top of the window: the cluster's name, its health and for how long, and what that means for writes."""
+"""Main window header: cluster name, toolbar controls, health headline and write status."""
 
 from collections.abc import Callable
 from typing import Final
@@ -65,20 +65,20 @@ RECORDER_NOT_MUTED: Final = "Only this program is muted: the recorder still send
 _MINUTE_NS: Final = 60 * NS
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
-"""In a narrower window, symbols replace words to make room for times."""
+"""Minimum width for text labels. Narrower windows use icons to leave space for timestamps."""
 _LOST: Final = "Lost the connection to"
 _BAD_LEVELS: Final = (Health.DEGRADED, Health.CRITICAL)
 _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
-"""The duration of these levels reads "Healthy for 5 m"."""
+"""Health levels whose duration is prefixed with "for", as in "Healthy for 5 m"."""
 
 
 class Header(QFrame):
-    """The top bar and the headline, filled with the colour of the health. The height does not depend on the health.
+    """Top bar and health headline, coloured by health level. The height does not change with the health.
 
-    The owner connects the buttons that open something or connect, such as `why`, `reconnect` and `sign_in`.
+    The owner must connect the navigation and connection buttons, such as `why`, `reconnect` and `sign_in`.
 
     Args:
-        view: Supplies the cluster and the shown time.
+        view: The shared view state.
     """
 
     def __init__(self, view: ViewContext) -> None:
@@ -87,40 +87,40 @@ class Header(QFrame):
         self._problems = ProblemTracker()
         self.headline = Headline("", "", "")
         self.summary: Headline | None = None
-        """What happened in the recording; None until that is known."""
+        """Headline that summarizes the recording, or None until it has been computed."""
         self._live_headline = ""
         self._level = Health.UNKNOWN
         self._announced_state: object = None
         self._announcement = ""
         self._muted_until_ns: EpochNs | None = None
 
-        # The top bar
+        # Top bar
         self.cluster = ToolButton(kind="title", opens=True)
         self.alerts_elsewhere = 0
         self.badge = Badge()
         self.insecure = Badge()
-        """Shown for as long as certificates are not verified."""
+        """Warning badge shown while certificate verification is disabled."""
         self.domain = ElidedLabel("faint")
-        """The domain that the names of the members leave out. It only gets the room that is left."""
+        """Label for the common domain omitted from member names. Uses only leftover space."""
         self.time = make_label()
-        """Shows the selected time."""
+        """Label for the selected time."""
         self.unmute = ToolButton(kind="filled")
-        """Shows until when the alerts are muted."""
+        """Unmute button, labelled with the time at which the mute expires."""
         self.live = ToolButton()
-        """Shows the connections; beside a selected time, how the cluster is now."""
+        """Button that shows the connection status, or the current health while a past time is selected."""
         self.range = ToolButton(opens=True)
         self.pause = ToolButton()
         self.search = ToolButton("Search", "search")
         self.subscriptions = SubscriptionsButton(view)
 
-        # The row below it
+        # Headline row
         self.turn_on = ToolButton("Turn on", kind="filled")
         self.wait = make_label(kind="faint")
         self.why = ToolButton("Why?", kind="filled")
         self.reconnect = ToolButton("Reconnect now", kind="filled")
         self.sign_in = ToolButton("Log in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
-        # These are in the first line, because the advice about a connection needs the whole second one.
+        # These go on the first line, because connection advice needs the entire second line.
         self._connection_controls = (self.wait, self.reconnect, self.sign_in, self.edit)
         self.heading = Heading(*self._connection_controls)
         self._demo_buttons: tuple[ToolButton, ...] = ()
@@ -131,24 +131,24 @@ class Header(QFrame):
         view.navigator.navigation_changed.connect(self.refresh)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions of the subscriptions."""
+        """Return the subscription actions."""
         return self.subscriptions.create_actions()
 
     def set_alerts_elsewhere(self, count: int) -> None:
-        """Set the number of open alerts of the clusters that are not shown. `refresh` writes it beside the name."""
+        """Set the number of open alerts in other clusters. The next `refresh` shows it beside the cluster name."""
         self.alerts_elsewhere = count
 
     def show_mute(self, until_ns: EpochNs | None) -> None:
-        """Show until when the alerts of the live cluster are muted; None if they are not."""
+        """Show when the live cluster's alert mute expires. Pass None if alerts are not muted."""
         self._muted_until_ns = until_ns
         self._show_unmute()
 
     def add_demo_buttons(self, other: ToolButton, main: ToolButton) -> None:
-        """Add two buttons at the right of the headline, which are shown only for the demo.
+        """Add two demo-only buttons to the right of the headline.
 
         Args:
             other: The left button.
-            main: The right button. Its width is fixed, so that a new text moves neither button.
+            main: The right button. Its width is fixed, so that label changes do not shift the buttons.
         """
         self._demo_buttons = other, main
         for button in self._demo_buttons:
@@ -159,10 +159,10 @@ class Header(QFrame):
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
 
-    # The headline
+    # Headline
 
     def refresh(self) -> None:
-        """Update the headline, the colour, the top bar and the buttons from the view's state at the shown time."""
+        """Update the headline, colour, top bar and buttons for the displayed time."""
         view = self._view
         source = view.source
         if source is None:
@@ -220,7 +220,7 @@ class Header(QFrame):
             self._announce(health)
 
     def _announce(self, health: ClusterHealth) -> None:
-        """Announce a new state, but not the figures that change while it lasts."""
+        """Announce health changes to screen readers, ignoring updates that only change numbers."""
         state: object
         if self._view.is_present:
             faults = [(finding.cause, finding.nodes) for finding in health.findings]
@@ -236,7 +236,7 @@ class Header(QFrame):
             self._announcement = text
             announce(self, text)
 
-    # The top bar and the buttons
+    # Top bar and buttons
 
     def _show_bar(self) -> None:
         view = self._view
@@ -271,13 +271,13 @@ class Header(QFrame):
             self.badge.show_text(environment, None, band.muted)
 
         self.subscriptions.refresh()
-        # The edge of a filled button is in line with the text of the others.
+        # Align a filled button's edge with the text of the other buttons.
         right_margin = PADDING if is_wide and not self.subscriptions.isHidden() else 0
         self._bar.setContentsMargins(0, 0, right_margin, 0)
         self.search.show_parts("Search" if is_wide else "", "search")
 
     def _pause_action(self) -> tuple[str, Callable[[], None]]:
-        """Return the current text of the button `pause`, and what it does."""
+        """Return the current label and callback for the `pause` button."""
         view = self._view
         navigator = view.navigator
         if navigator.selected is not None:
@@ -394,7 +394,7 @@ class Header(QFrame):
     # Layout
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Follow the size of the window."""
+        """Adapt the header's height and labels to the window width."""
         super().resizeEvent(event)
         dimensions = dimensions_for(self.window().width())
         self.setFixedHeight(dimensions.header)
@@ -415,7 +415,7 @@ class Header(QFrame):
         headline_row.setLayout(self._headline_layout)
 
         self.setLayout(vbox(self._bar, headline_row))
-        self.setMinimumWidth(1)  # the words follow the width of the window, and must not hold it open
+        self.setMinimumWidth(1)  # labels adapt to the window width and must not keep it from shrinking
         for button in (self.cluster, self.live):
             button.allow_shrinking()
 
@@ -435,13 +435,13 @@ def headline_of(
     now_ns: EpochNs,
     times: TimeStyle = TimeStyle.LOCAL,
 ) -> Headline:
-    """Return the headline of a cluster, with short names.
+    """Build a cluster's health headline, using abbreviated node names.
 
     Args:
         state: The state of the cluster.
-        health: The assessment of `state` at `now_ns`.
-        problem: The worst connection problem, if any. The sentence names it if the health is unknown.
-        now_ns: The time up to which the duration is counted.
+        health: The health evaluation of `state` at `now_ns`.
+        problem: The worst connection problem, if any. It is mentioned if the health is unknown.
+        now_ns: The reference time for the duration.
         times: The time format.
     """
     text = health.headline
@@ -459,7 +459,7 @@ def headline_of(
     if since_ns is None or now_ns - since_ns < NS:
         duration = ""
     elif health.level is Health.HEALTHY and now_ns - since_ns >= _MINUTE_NS:
-        minutes = (now_ns - since_ns) // _MINUTE_NS  # seconds would be movement without information
+        minutes = (now_ns - since_ns) // _MINUTE_NS  # ticking seconds would only distract
         duration = age_text(minutes * _MINUTE_NS)
     else:
         duration = length_text(since_ns, now_ns)
@@ -473,7 +473,7 @@ def headline_of(
 def _about_connections(
     state: ClusterState, health: ClusterHealth, problem: ConnectionProblem, now_ns: EpochNs
 ) -> tuple[str, str, EpochNs | None]:
-    """Return both lines and the start of the timer, if the health is unknown and a connection has a problem."""
+    """Return `(headline, detail, start time)` for a cluster with unknown health and a connection problem."""
     observers = state.active_observers
     lost_since_ns = {
         observer.node: observer.connection.lost_ns or now_ns
@@ -501,7 +501,7 @@ def _about_connections(
 
 
 def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
-    """Return why the cluster was critical when the last report arrived."""
+    """Describe the cluster's critical state as of its last report."""
     reported_ns = max(observer.report.reported_ns for observer in state.observers.values())
     at = row_time_text(reported_ns, state.now_ns, clock_style(times))
     outage = state.outages[-1] if state.outages else None
@@ -511,6 +511,6 @@ def _at_last_report(state: ClusterState, times: TimeStyle) -> str:
 
 
 def label_of(source: ClusterSource) -> str:
-    """Return what badge and title add to the name, such as `PROD` or `DEMO RECORDING`; or ""."""
+    """Return the label for the badge and window title, such as `PROD` or `DEMO RECORDING`. May be empty."""
     environment = environment_of(source)
     return f"{environment} RECORDING".lstrip() if isinstance(source, Replay) else environment

@@ -1,4 +1,4 @@
-"""The status panels: a card per node, in the order of their names. The style sheet has their colours."""
+"""Grid of node status cards, sorted by name. Their colours are defined in the style sheet."""
 
 import math
 from collections.abc import Sequence
@@ -30,11 +30,11 @@ from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_desktop.qt.widgets.painting import MEDIUM, SEMIBOLD, fit_name, fitting_size, measure_text
 
 _FRAME_PX: Final = 2 * PAD + GAP
-"""A card needs this width beside its texts."""
+"""Horizontal padding and spacing that each card needs in addition to its text."""
 _COLUMN_GAP: Final = 20
-"""Much wider than a thousands separator, so that adjacent numbers do not read as one."""
+"""Gap between values. Much wider than a thousands separator, so that adjacent numbers do not run together."""
 _MAX_FULL_ROWS: Final = 2
-"""With more rows of cards, each has only its title."""
+"""Maximum number of rows of full cards. Beyond this, cards show only their titles."""
 _IN_ONE_ROW: Final = 5
 _MIN_CARD_PX: Final = 160
 _TITLE_SIZE: Final = 15
@@ -42,7 +42,7 @@ _LONG_TITLE: Final = "★ node10 was unreachable"
 
 
 class NodeCards(QWidget):
-    """A grid with one card per node. A click opens the details of a node, and a second click closes them.
+    """Grid with one card per node. Clicking a card toggles the node's details.
 
     Attributes:
         cards: The cards by node ID.
@@ -65,7 +65,7 @@ class NodeCards(QWidget):
         view.navigator.navigation_changed.connect(self.refresh)
 
     def refresh(self) -> None:
-        """Show a card per member from the view's state at the shown time, in a grid that fits the current width."""
+        """Update the cards for the displayed time, and arrange them to fit the current width."""
         view = self._view
         if not (view.is_loading and self._contents):
             self._contents = self._read_cards()
@@ -85,7 +85,7 @@ class NodeCards(QWidget):
             self.cards[card.node].show_card(card, colour, labels, room)
 
     def _max_columns(self) -> int:
-        # The width of the window decides, so that the side panel only makes the cards narrower.
+        # Use the window width, so that opening the side panel narrows the cards without reflowing them.
         width = self.window().width()
         wide_cards = int((width - 2 * MARGIN) / (measure_text(_LONG_TITLE, _TITLE_SIZE) + _FRAME_PX))
         narrow_cards = min(_IN_ONE_ROW, width // scaled(_MIN_CARD_PX))
@@ -114,12 +114,12 @@ class NodeCards(QWidget):
             card.show()
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
-        """Show as much as there is room for."""
+        """Refit the cards to the new width."""
         self.refresh()
 
 
 def _blank(card: Card, reason: str) -> Card:
-    """Return the card for a time without data. No value is marked as old, so the card need not be styled twice."""
+    """Return a placeholder card for a time without data. Stale flags are cleared to avoid restyling it twice."""
     values = tuple(value._replace(is_old=False) for value in card.values)
     return card._replace(state=reason, is_past=False, values=values)
 
@@ -133,7 +133,7 @@ def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
             widths[value.label] = max(widths.get(value.label, 0), measure_text(value.label, SMALL), text_px)
 
     priorities = {value.label: value.priority for card in cards for value in card.values}
-    # The most important value always stays.
+    # Always keep the most important value.
     optional_labels = sorted(priorities, key=lambda label: priorities[label])[1:]
     gap = scaled(_COLUMN_GAP)
     for label in reversed(optional_labels):
@@ -143,7 +143,7 @@ def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
 
 
 class _Value(QWidget):
-    """A value below its label. If it is turned off, `link` takes its place."""
+    """A label with a value below it. `link` replaces the value while its subscription is off."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -165,7 +165,7 @@ class _Value(QWidget):
 
 
 class NodeCard(RowButton):
-    """The card of one node, filled with `show_card`. A click opens or closes the node's details in `view`.
+    """Status card for one node, populated by `show_card`. Clicking it toggles the node's details.
 
     Attributes:
         card: The shown contents.
@@ -198,13 +198,13 @@ class NodeCard(RowButton):
         self.clicked.connect(lambda is_checked: view.navigator.open_node(self.card.node if is_checked else None))
 
     def show_card(self, card: Card, colour: QColor, labels: set[str] | None, room: int) -> None:
-        """Show a node.
+        """Update the card's contents.
 
         Args:
-            card: The texts and the state of the node.
+            card: The contents to display.
             colour: The colour of the node's lines in the graphs.
-            labels: The labels of the values to show; None for only the title.
-            room: The width for the texts, in pixels.
+            labels: The labels of the values to show, or None to show only the title.
+            room: The width available for text, in pixels.
         """
         view = self._view
         theme = view.theme
@@ -218,7 +218,7 @@ class NodeCard(RowButton):
         self.card = card
         self._last_inputs = inputs
 
-        self.setAccessibleName(f"{card.node}: {card.state}")  # a screen reader would repeat a name with ages in it
+        self.setAccessibleName(f"{card.node}: {card.state}")  # omit ages, or screen readers would keep repeating it
         show_tip(self, f"{card.text}\n{card.reported}".strip())
         show_kind(self, _kind_of(card))
         if card.is_lost:
@@ -240,7 +240,7 @@ class NodeCard(RowButton):
         self._show_title(room - self._symbol.width() - GAP - 2)
 
     def _show_title(self, room: float) -> None:
-        """Share the width among the state, the name and the note, in this order."""
+        """Fit the title into the available width, giving priority to the state, then the name, then the note."""
         card = self.card
         min_name_px = min(measure_text(name, _TITLE_SIZE, SEMIBOLD) for name in ("node10", card.node))
 
@@ -249,7 +249,7 @@ class NodeCard(RowButton):
         if measure_text(state, _TITLE_SIZE) > state_room:
             state = state.partition(",")[0]
         px = fitting_size(state, state_room, _TITLE_SIZE, BODY, SMALL)
-        if measure_text(state, px) > state_room:  # the symbol says it too
+        if measure_text(state, px) > state_room:  # safe to elide, since the icon also shows the state
             state = QFontMetrics(ui_font(px)).elidedText(state, Qt.TextElideMode.ElideRight, int(state_room))
         room -= measure_text(state, px)
 

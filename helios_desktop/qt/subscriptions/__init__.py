@@ -1,1 +1,1 @@
-"""The subscription toggles: which topics the servers send."""
+"""Controls for subscribing to and unsubscribing from server topics."""

@@ -30,15 +30,15 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 _SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
 _RELAYED: Final = "A recorder forwards everything it sees, so nothing can be turned off here."
 _WORDS_FROM_PX: Final = 1_000
-"""In a narrower window, the button is only a symbol."""
+"""Minimum window width for the button's text label. Narrower windows show an icon."""
 _UPDATE_MS: Final = 1_000
 
 
 class TopicSwitch(Switch):
-    """A row with the subscription switch of `topic`, its name and its description. The owner connects the switch.
+    """Subscription switch for one topic, with its name and description. The owner connects its signals.
 
     Attributes:
-        traffic: The text last given to `show_traffic`, such as `12 per minute`.
+        traffic: The text last passed to `show_traffic`, such as `12 per minute`.
     """
 
     def __init__(self, topic: Topic) -> None:
@@ -56,7 +56,7 @@ class TopicSwitch(Switch):
         self.setCursor(Qt.CursorShape.PointingHandCursor)
 
     def show_traffic(self, traffic: str) -> None:
-        """Show a text such as `12 per minute` or `off` at the right end of the row."""
+        """Show the traffic status, such as `12 per minute` or `off`, at the right end of the row."""
         if traffic != self.traffic:
             self.traffic = traffic
             self.setAccessibleDescription(f"{self._subscription.contents}: {traffic}")
@@ -69,7 +69,7 @@ class TopicSwitch(Switch):
 
 
 class SubscriptionsPopover(QFrame):
-    """A switch per topic, which applies immediately. The popover stays open until Escape or a click outside."""
+    """Popover with one switch per topic. Changes apply immediately; Escape or a click outside closes it."""
 
     def __init__(self, view: ViewContext, button: "SubscriptionsButton") -> None:
         super().__init__(button.window(), Qt.WindowType.Popup)
@@ -84,7 +84,7 @@ class SubscriptionsPopover(QFrame):
         self._build()
 
     def refresh(self) -> None:
-        """Show the subscriptions as they are now, also while a past time is selected."""
+        """Show the current subscriptions, even if a past time is selected."""
         monitor = self._button.monitor
         if monitor is None:
             self.hide()
@@ -107,11 +107,11 @@ class SubscriptionsPopover(QFrame):
                 switch.show_traffic(_off_text(off_since_ns(state, topic), monitor.now_ns(), self._view.times))
 
     def open(self) -> None:
-        """Show the popover below the button, with the same right edge."""
+        """Show the popover below the button, right-aligned with it."""
         button = self._button
         self.refresh()
 
-        width = self.sizeHint().width() + self.fontMetrics().horizontalAdvance("since 00:00")  # the texts change
+        width = self.sizeHint().width() + self.fontMetrics().horizontalAdvance("since 00:00")  # labels may grow
         self.resize(width, self.heightForWidth(width))
         corner = button.mapToGlobal(QPoint(button.width() - self.width(), button.height() + 4))
         self.move(max(button.screen().availableGeometry().left(), corner.x()), corner.y())
@@ -126,7 +126,7 @@ class SubscriptionsPopover(QFrame):
         self._timer.stop()
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Enter presses the control with the focus, as in the window."""
+        """Click the focused control on Enter, as the main window does."""
         focus_widget = self.focusWidget()
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focus_widget, ToolButton | Switch):
             focus_widget.click()
@@ -141,7 +141,7 @@ class SubscriptionsPopover(QFrame):
     def _build(self) -> None:
         self.setProperty("kind", "dialog")
         self.setAccessibleName("Subscriptions")
-        # Otherwise the click on the button that closes it would open it again.
+        # Without this, clicking the button to close the popover would reopen it.
         self.setAttribute(Qt.WidgetAttribute.WA_NoMouseReplay)
         self._timer.timeout.connect(self.refresh)
 
@@ -158,7 +158,7 @@ class SubscriptionsPopover(QFrame):
 
 
 class SubscriptionsButton(ToolButton):
-    """Shows how many topics are on. It is hidden in a replay, and for a source without topics."""
+    """Button that shows the number of subscribed topics. Hidden for recordings and sources without topics."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__("Subscriptions", kind="filled", opens=True)
@@ -169,7 +169,7 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def monitor(self) -> Monitor | None:
-        """The monitor of the shown cluster; None unless it is live and all its servers support subscriptions."""
+        """The displayed cluster's monitor, or None unless it is live and all its servers support subscriptions."""
         source = self._view.live
         if source is None:
             return None
@@ -180,13 +180,13 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def topics(self) -> frozenset[Topic]:
-        """The subscribed topics of the shown cluster; all topics if `monitor` is None or gets relayed observations."""
+        """The displayed cluster's subscribed topics, or all topics if `monitor` is None or relayed."""
         monitor = self.monitor
         return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics
 
     @property
     def popover(self) -> SubscriptionsPopover:
-        """The popover with the switches of the topics. It is created on first use, so the window appears sooner."""
+        """The topic popover, created lazily to speed up startup."""
         if self._popover is None:
             self._popover = SubscriptionsPopover(self._view, self)
         return self._popover
@@ -249,7 +249,7 @@ class SubscriptionsButton(ToolButton):
 
 
 def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
-    """Return the rate of a periodic topic over all gateways, such as `12 per minute`.
+    """Format a periodic topic's message rate across all gateways, such as `12 per minute`.
 
     Without a rate, return the age of the topic's last data at `now_ns`, or `no messages yet`.
     """
@@ -263,7 +263,7 @@ def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
 
 
 def _last_ns(topic: Topic, observer: ObserverState) -> int:
-    """Return when the last data of a topic arrived; 0 if there was none."""
+    """Return the time of a topic's most recent data, or 0 if there has been none."""
     if last_seen_ns := observer.traffic.topics[topic].last_seen_ns:
         return last_seen_ns
 
