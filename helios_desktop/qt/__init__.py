@@ -1,4 +1,4 @@
-"""The window. Only this package imports Qt."""
+"""Desktop GUI. This is the only package that imports Qt."""
 
 import os
 
@@ -6,8 +6,8 @@ from helios_desktop.qt.compat.shiboken import import_qt_without_hook
 
 
 def load_qt() -> None:
-    """Import PySide6. Call it before any other import of Qt. Raises `ImportError`."""
-    # These are meant for other programs. Without them, qasync and pyqtgraph use the binding that is imported already.
+    """Import PySide6, or raise `ImportError`. Must be called before any other Qt import."""
+    # Ignore overrides meant for other applications, so that qasync and pyqtgraph use the binding imported here.
     for variable in ("QT_API", "PYQTGRAPH_QT_LIB"):
         os.environ.pop(variable, None)
 

@@ -1,4 +1,4 @@
-"""The interface that the application provides to its window."""
+"""Protocol for the application services available to the main window."""
 
 from pathlib import Path
 from typing import Protocol
@@ -12,7 +12,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 
 
 class AppInterface(Protocol):
-    """The application's services for a window: settings, saved clusters, and opening clusters and recordings.
+    """Application services used by the main window: settings, saved clusters, monitoring and recordings.
 
     `WindowHost` implements this protocol. The window runs the async methods in its own tasks. The application notifies
     the window's navigator when the list of open clusters changes.
@@ -23,11 +23,11 @@ class AppInterface(Protocol):
     settings: LiveSettings
     mutes: Mutes
     journals: Path
-    """The folder of the journals. It may not exist yet."""
+    """Journal directory, which may not exist yet."""
 
     @property
     def opened(self) -> tuple[OpenCluster, ...]:
-        """All clusters that are open, in the order in which they were opened."""
+        """Open clusters, in the order they were opened."""
 
     async def start_demo(self) -> None:
         """Open and show the demo cluster.
@@ -37,16 +37,16 @@ class AppInterface(Protocol):
         """
 
     async def connect(self, config: ClusterConfig) -> None:
-        """Start to monitor a cluster, and show it, without waiting for the connection.
+        """Start monitoring a cluster and show it, without waiting for the connection.
 
-        An unreachable cluster raises no error: the window shows the problem.
+        Connection failures are shown in the GUI rather than raised.
         """
 
     async def reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
-        """Apply new settings to an open cluster. Its history continues."""
+        """Apply new settings to an open cluster, preserving its history."""
 
     async def close(self, cluster: OpenCluster) -> None:
-        """Stop monitoring a cluster, and tell the user."""
+        """Stop monitoring a cluster and notify the user."""
 
     async def open_recording(self, path: Path) -> None:
         """Load and show a recording, unless the user cancels. The live cluster is still monitored.

@@ -1,4 +1,4 @@
-"""Reads a journal for the window."""
+"""Run journal queries off the GUI thread."""
 
 import sqlite3
 from collections.abc import Callable
@@ -14,9 +14,9 @@ T = TypeVar("T")
 
 
 class JournalQueries:
-    """Holds a `JournalReader` of the journal or recording at `path`, for one thread. Call `close` at the end.
+    """Lazily opened `JournalReader` for the journal or recording at `path`.
 
-    The file is opened by the first call of `reader`, and again if it was replaced.
+    The file is reopened if it has been replaced. Not thread-safe. Call `close` when done.
     """
 
     def __init__(self, path: Path) -> None:
@@ -26,13 +26,13 @@ class JournalQueries:
         self._is_closed = False
 
     def reader(self) -> JournalReader:
-        """Return the reader of the file that is at `path` now. The caller must not close the reader.
+        """Return a reader for the file currently at `path`. The caller must not close it.
 
         Raises:
             sqlite3.Error: `close` was called, or SQLite cannot read the file.
             OSError: The file is missing or inaccessible. Catch `FAILURES`, which also covers a damaged journal.
         """
-        if self._is_closed:  # a list can be painted once more, and the file would stay open
+        if self._is_closed:  # a late repaint would otherwise reopen the file and leak it
             raise sqlite3.ProgrammingError("the file is closed")
         found = self.path.stat()
         inode = (found.st_dev, found.st_ino)
@@ -43,7 +43,7 @@ class JournalQueries:
         return self._reader
 
     def close(self) -> None:
-        """Close the file for good."""
+        """Close the file and prevent it from being reopened."""
         self._is_closed = True
         self._close_reader()
 
@@ -60,10 +60,10 @@ async def read_journal(path: Path, query: Callable[[JournalReader], T]) -> T | N
 
     Args:
         path: A journal or a recording, which is open only during the query.
-        query: Is given a reader of that file.
+        query: A function to call with the file's reader.
 
     Returns:
-        The result of the query; None if the file cannot be read. The timeline tells the user why.
+        The query result, or None if the file cannot be read. The timeline panel reports such errors.
     """
 
     def read() -> T | None:

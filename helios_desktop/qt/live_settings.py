@@ -1,4 +1,4 @@
-"""The user's settings, reloaded when another program changes their file."""
+"""User settings that reload automatically when the settings file changes."""
 
 import os
 from collections.abc import Iterable
@@ -13,17 +13,17 @@ from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 
 _DEBOUNCE_MS: Final = 100
-"""Many editors delete the file for a moment before they write the new one."""
+"""Debounce delay for file changes. Many editors briefly delete a file while saving it."""
 
 
 class FileWatch(QObject):
-    """Emits `changed` shortly after one of `paths` may have changed. Needs a QApplication.
+    """Debounced file watcher. Requires a QApplication.
 
-    The files can be missing, be replaced, or be symbolic links. Missing parent folders are created.
+    Handles missing files, replaced files and symbolic links. Missing parent directories are created.
     """
 
     changed = Signal()
-    """A file may have changed."""
+    """Emitted when a watched file may have changed."""
 
     def __init__(self, paths: Iterable[Path], parent: QObject) -> None:
         super().__init__(parent)
@@ -33,7 +33,7 @@ class FileWatch(QObject):
         self._debounce.timeout.connect(self.changed)
         for changed_signal in (self._watcher.fileChanged, self._watcher.directoryChanged):
             changed_signal.connect(self._on_change)
-        with suppress(OSError):  # then changes are noticed at the next start
+        with suppress(OSError):  # on failure, changes are picked up at the next launch
             for path in self._paths:
                 path.parent.mkdir(parents=True, exist_ok=True)
         self._watch_paths()
@@ -43,7 +43,7 @@ class FileWatch(QObject):
         self._debounce.start()
 
     def _watch_paths(self) -> None:
-        """Watch all paths again: Qt stops watching a file that was replaced, and a link leads to another folder."""
+        """Add any missing watches, including on symlink targets' directories. Qt drops watches on replaced files."""
         paths = {str(place) for path in self._paths for place in (path.parent, path.resolve().parent, path)}
         paths -= {*self._watcher.files(), *self._watcher.directories()}
         # WORKAROUND(Python 3.13): `Path.exists` can raise PermissionError. Remove it when Python 3.14 is required.
@@ -53,22 +53,22 @@ class FileWatch(QObject):
 
 
 class LiveSettings(QObject):
-    """The user's current settings, with a signal for changes. After `watch`, edits by other programs apply too.
+    """Current user settings with change notification. Call `watch` to pick up external edits.
 
     Args:
         file: The settings file, which is read immediately. Errors in its content are listed in `problems`.
     """
 
     changed = Signal()
-    """`current` or `problems` changed."""
+    """Emitted when `current` or `problems` changes."""
     saved_clusters_changed = Signal()
-    """The saved clusters may have changed."""
+    """Emitted when the saved clusters may have changed."""
 
     def __init__(self, file: SettingsFile) -> None:
         super().__init__()
         self.file = file
         self.read: tuple[Settings, tuple[ConfigProblem, ...]] = file.read()
-        """Never modified, only replaced, so that other threads can read it."""
+        """Parsed settings and their problems. Replaced atomically, so other threads can read it safely."""
         self._watch: FileWatch | None = None
 
     @property
@@ -78,12 +78,12 @@ class LiveSettings(QObject):
 
     @property
     def problems(self) -> tuple[ConfigProblem, ...]:
-        """The problems in the file, by line."""
+        """Errors in the settings file, in line order."""
         return self.read[1]
 
     @property
     def problem(self) -> str:
-        """The first problem in the file and the number of others, for the banner; "" if there are none."""
+        """Banner text with the first settings error and a count of the rest, or "" if there are none."""
         if not self.problems:
             return ""
         first = self.problems[0]
@@ -91,7 +91,7 @@ class LiveSettings(QObject):
         return f"{self.file.path}, line {first.line}: {first.reason}{more}"
 
     def watch(self, saved_clusters: Path) -> None:
-        """Start to watch the settings file and the file `saved_clusters`. Needs a QApplication.
+        """Start watching the settings file and the `saved_clusters` file. Requires a QApplication.
 
         A change to either file causes a `reload`, and emits `saved_clusters_changed`. Further calls are ignored.
         """
@@ -101,21 +101,21 @@ class LiveSettings(QObject):
             self._watch.changed.connect(self.saved_clusters_changed)
 
     def reload(self) -> None:
-        """Read the file again, and emit `changed` if the settings are different."""
+        """Reload the file, and emit `changed` if the settings differ."""
         read = self.file.read()
         if read != self.read:
             self.read = read
             self.changed.emit()
 
     def put(self, path: tuple[str, ...], value: object) -> None:
-        """Save the value of one setting, and apply it.
+        """Save and apply a setting.
 
         Args:
-            path: The keys that lead to the setting, such as `("window", "theme")`.
+            path: The setting's key path, such as `("window", "theme")`.
             value: The new value. The default value removes the setting from the file.
 
         Raises:
-            SettingsError: The value is invalid, or the file cannot be changed. The settings stay as they were.
+            SettingsError: The value is invalid, or the file cannot be changed. The settings are left unchanged.
         """
         self.file.put(path, value)
         self.reload()

@@ -24,9 +24,9 @@ from helios_system.compat import IS_WINDOWS
 from helios_system.timeouts import wait_at_most
 
 INTERRUPTED: Final = 130
-"""This is the exit code after Ctrl-C."""
+"""Exit code for SIGINT (Ctrl-C)."""
 STOPPED_BY_QT: Final = 1
-"""This is the exit code after Qt has stopped its event loop, mostly because the display is gone."""
+"""Exit code when Qt stops its event loop, usually because the display was lost."""
 
 
 class _PaintWatcher(QObject):
@@ -42,7 +42,7 @@ class _PaintWatcher(QObject):
 
 
 async def first_paint(widget: QWidget, within_s: float = 1.0) -> None:
-    """Wait until `widget` is next painted, for at most `within_s` seconds. A timeout raises no error."""
+    """Wait until `widget` is next painted, or return silently after `within_s` seconds."""
     watcher = _PaintWatcher(widget)
     await wait_at_most(within_s, watcher.painted.wait())
     widget.removeEventFilter(watcher)
@@ -56,28 +56,28 @@ def run(
 ) -> int:
     """Run `main` on an asyncio loop that also processes Qt's events.
 
-    Inside, never call `exec()` of a dialog: other tasks would hang forever. Use `dialogs.show_dialog`.
+    Never call a dialog's `exec()` on this loop, as other tasks would hang forever. Use `dialogs.show_dialog`.
 
     Args:
-        main: The program, which returns its exit code. The loss of the display cancels it.
+        main: The main coroutine function, which returns the exit code. Cancelled if the display is lost.
         app: The application. Closing its last window no longer quits it.
         exit_signals: The signals that cancel `main`, which then has `EXIT_DEADLINE_S` to clean up.
 
     Returns:
-        The result of `main`. If it was cancelled: 130 after SIGINT, 0 after another signal, and 1 after the loss of the
-        display.
+        The result of `main`. If it was cancelled: 130 after SIGINT, 0 after another signal, and 1 if the display was
+        lost.
     """
     # qasync raises an error if Qt quits because the last window was closed.
     app.setQuitOnLastWindowClosed(False)
 
     # WORKAROUND(qasync 0.28): `qasync.run` installs a policy that gives every thread a Qt loop, which breaks
-    # `asyncio.run` there. Use it when it installs none, and accepts a class of loop.
+    # `asyncio.run` there. Switch to it once it stops doing so and accepts a custom loop class.
     with asyncio.Runner(loop_factory=lambda: new_loop(app)) as runner, gc_in_this_thread():
         return runner.run(_run(main, app, exit_signals))
 
 
 def new_loop(app: QCoreApplication) -> asyncio.AbstractEventLoop:
-    """Make an asyncio loop that runs on the application's event loop. Prefer `run`."""
+    """Create an asyncio loop that runs on the application's event loop. Prefer `run`."""
     loop: asyncio.AbstractEventLoop = QtEventLoop(app)
     isolate_lookups(loop)
     return loop
@@ -93,7 +93,7 @@ async def _run(
     windows_closed = asyncio.Event()
 
     def end(number: signal.Signals) -> None:
-        # `timeout` and closing terminals send their signal twice. If that cut the shutdown short, Qt would crash.
+        # `timeout` and closing terminals send the signal twice. Ignore repeats: an interrupted shutdown crashes Qt.
         nonlocal signal_code
         if signal_code is None:
             signal_code = INTERRUPTED if number is signal.SIGINT else 0
@@ -102,8 +102,8 @@ async def _run(
 
     def end_with_qt() -> None:
         nonlocal is_stopped_by_qt
-        # A logout, or Quit in the Dock: macOS and Windows can end the process as soon as this function returns.
-        # Windows closes no window before that, but has no display that could be lost either.
+        # On logout or Quit from the Dock, macOS and Windows may kill the process as soon as this function returns.
+        # Windows does not close the windows first, but it cannot lose its display, so there is no ambiguity.
         if (IS_WINDOWS or windows_closed.is_set()) and asyncio.current_task(loop) is None:
             end(signal.SIGTERM)
             process_events_until(app, task.done)

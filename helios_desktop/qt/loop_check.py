@@ -1,4 +1,4 @@
-"""Tries the window's event loop without a window, for `doctor`.
+"""Headless self-test of the GUI event loop, used by the `doctor` command.
 
 qasync overrides private methods of asyncio, so a new Python can break its sockets while everything else still works.
 """
@@ -16,11 +16,11 @@ _TIMEOUT_S: Final = 10.0
 
 
 def check_loop() -> None:
-    """Connect to a local port on the window's loop, and receive a line. No other loop may run in this thread.
+    """Receive a line over a loopback connection on the Qt event loop. No other loop may be running in this thread.
 
     Raises:
-        OSError: This machine allows no local connection, or the line did not arrive in time.
-        Exception: Whatever a broken loop has raised, also in one of its callbacks.
+        OSError: Loopback connections are not allowed, or the line did not arrive in time.
+        Exception: Any error raised by a broken loop or its callbacks.
     """
     with ExitStack() as stack:
         app = QCoreApplication.instance()

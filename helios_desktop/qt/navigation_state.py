@@ -1,4 +1,4 @@
-"""What the user looks at, as one value, and its transitions. Pure; `Navigator` holds the value."""
+"""Immutable navigation state and its transitions. `Navigator` holds the current state."""
 
 import math
 from collections.abc import Mapping
@@ -19,7 +19,7 @@ SidePage = Literal["why", "node", "inspector", "demo"]
 
 
 class Pane(Enum):
-    """What can be enlarged besides a graph."""
+    """Panes other than graphs that can be enlarged."""
 
     TIMELINE = auto()
 
@@ -38,22 +38,24 @@ class ShownIncident(NamedTuple):
 
 @dataclass(frozen=True)
 class NavigationState:
-    """What the user looks at. `NavigationState(shown)` is the present of a whole cluster, which Esc returns to.
+    """The main window's current page, time range and selection.
+
+    `NavigationState(shown)` is the default live view of a cluster, which Esc returns to.
 
     Attributes:
-        shown: The cluster, file or page.
-        at_ns: The selected time; None while the window follows the present, or shows a recording whole.
-        paused_ns: When the window stopped following the present; None exactly if `at_ns` is None.
-        range_s: The time range that the user selected for graphs and timeline, in seconds since the epoch.
-        incident_range_s: The range around an incident. It replaces `range_s` only for the graphs, so that the rows
-            stay while the user steps through them.
-        node: The ID of the node to which graphs and timeline are limited.
-        row: The selected row of the timeline, or a row that stands for a sample or a message.
-        origin: The series of that sample, or that message; None for a row of the timeline.
-        incident: The incident that *Why?* explains in place of the headline.
-        page: The page of the side panel; None while the panel is closed.
-        enlarged: The key of the graph that is shown alone, or the pane that takes the place of all graphs.
-        isolated: The name of the only line to draw, by the key of its graph.
+        shown: The displayed cluster, recording or page.
+        at_ns: The selected time, or None when showing live data or an entire recording.
+        paused_ns: The time at which the live view was paused. None if and only if `at_ns` is None.
+        range_s: The user-selected time range for the graphs and timeline, in epoch seconds.
+        incident_range_s: The range around an incident. Overrides `range_s` for the graphs only, so that the timeline
+            does not change while the user steps through its rows.
+        node: The ID of the node that the graphs and timeline are filtered by.
+        row: The selected timeline row, or a synthetic row for a graph sample or raw message.
+        origin: The series or message behind a synthetic row, or None for a timeline row.
+        incident: The incident shown on the *Why?* page instead of the current health status.
+        page: The side panel page, or None if the panel is closed.
+        enlarged: The graph key or pane that fills the graph area, if any.
+        isolated: A mapping from graph key to the name of the only line to draw in that graph.
     """
 
     shown: Shown = field(default_factory=OnStartPage)
@@ -71,16 +73,16 @@ class NavigationState:
 
     @property
     def zoom_s(self) -> RangeS | None:
-        """The fixed range of the graphs; None while they show the chosen length."""
+        """Zoomed time range of the graphs, or None if they use the preset duration."""
         return self.incident_range_s or self.range_s
 
     @property
     def is_timeline_enlarged(self) -> bool:
-        """Whether the timeline takes the place of the graphs."""
+        """Whether the timeline is enlarged to cover the graphs."""
         return self.enlarged is Pane.TIMELINE
 
     def selects(self, row: Row) -> bool:
-        """Return whether a row of the timeline is the selected row or, without one, belongs to the opened incident."""
+        """Return whether `row` is selected. If no row is, all rows of the opened incident count as selected."""
         if self.row is not None:
             return row.key == self.row.key or (row.event is not None and row.event == self.row.event)
         return self._is_of_incident(row)
@@ -91,18 +93,18 @@ class NavigationState:
     # Cluster, time and range
 
     def with_shown(self, shown: Shown) -> "NavigationState":
-        """Show a cluster, file or page. Nothing carries over to another cluster."""
+        """Switch to a cluster, recording or page. Changing clusters resets all other state."""
         old = source_of(self.shown)
         new = source_of(shown)
         if not is_same_cluster(old, new):
             return NavigationState(shown)
         if new is not None and new is not old and new.recording_path is None:
-            # Without a journal, the events are numbered again after logging in.
+            # Without a journal, event numbers restart after logging in.
             return replace(self, shown=shown).with_row(None)
         return replace(self, shown=shown)
 
     def with_time(self, at_ns: EpochNs | None, present_ns: EpochNs) -> Self:
-        """Select a time, at most the present, and move a fixed range to it if necessary. None follows the present."""
+        """Select a time, clamped to `present_ns`, and pan any zoomed range to include it. Pass None to go live."""
         if at_ns is None:
             return replace(self, at_ns=None, paused_ns=None)
         at_ns = min(at_ns, present_ns)
@@ -115,60 +117,60 @@ class NavigationState:
         )
 
     def with_range(self, range_s: RangeS | None) -> Self:
-        """Select a range for graphs and timeline. None returns to the chosen length."""
+        """Set the time range of the graphs and timeline. Pass None to restore the preset duration."""
         return replace(self, range_s=range_s, incident_range_s=None)
 
     def with_incident_range(self, range_s: RangeS) -> Self:
-        """Zoom only the graphs."""
+        """Zoom the graphs without changing the timeline's range."""
         return replace(self, incident_range_s=range_s)
 
     def at_present(self) -> Self:
-        """End the selected time and the zoom. The side panel stays."""
+        """Clear the selected time and the zoom, leaving the side panel open."""
         return replace(self, at_ns=None, paused_ns=None).with_range(None).with_highlight(None)
 
-    # The side panel
+    # Side panel
 
     def with_page(self, page: SidePage | None) -> Self:
-        """Open a page in place of an incident. None closes the panel, with the node and the row that it showed."""
+        """Open a side panel page, replacing any incident. Pass None to close the panel and clear its node and row."""
         if page is None:
             return replace(self, page=None, incident=None, node=None).with_row(None)
         return replace(self, page=page, incident=None, node=None if page == "why" else self.node)
 
     def with_node(self, node: str | None) -> Self:
-        """Open a node, and limit graphs and timeline to it. None shows all nodes again."""
+        """Open a node's details and filter the graphs and timeline by it. Pass None to show all nodes."""
         if node is None:
             return replace(self, node=None, page=None if self.page == "node" else self.page)
         return replace(self.with_page("node"), node=node)
 
     def with_row(self, row: Row | None, origin: SeriesKey | Observation | None = None) -> Self:
-        """Select a row. This opens no page."""
+        """Select a row without opening the side panel."""
         return replace(self, row=row, origin=origin)
 
     def with_highlight(self, row: Row | None) -> Self:
-        """Select the row that belongs to a click on the graphs. If there is none, a row that is being read stays."""
+        """Select the row matching a graph click. None clears the selection unless the inspector is open."""
         if row is None:
             return self if self.page == "inspector" else self.with_row(None)
         is_other_incident = row.incident is not None and not self._is_of_incident(row)
         return replace(self.with_row(row), incident=None if is_other_incident else self.incident)
 
     def with_incident(self, incident: ShownIncident, row: Row | None = None) -> Self:
-        """Explain an incident, and select `row` among its rows. All lines return, since any of them can explain it."""
+        """Open an incident and select `row`. All graph lines are restored, since any of them may be relevant."""
         return replace(self.with_page("why").with_row(row), incident=incident, isolated={})
 
-    # The graphs
+    # Graphs
 
     def with_enlarged(self, part: str | Pane | None) -> Self:
-        """Show only the graph with this key, or only the timeline. None shows everything."""
+        """Enlarge a graph (by key) or the timeline. Pass None to restore the normal layout."""
         return replace(self, enlarged=part)
 
     def with_isolated(self, graph: str, line: str | None) -> Self:
-        """Draw only the line with this name in the graph with this key. None draws all its lines."""
+        """Show only the named line in a graph. Pass None to show all lines."""
         others = {key: name for key, name in self.isolated.items() if key != graph}
         return replace(self, isolated=others if line is None else others | {graph: line})
 
 
 def bounded(range_s: RangeS, limits_s: RangeS) -> RangeS:
-    """Return a range of at least `MIN_RANGE_S`, moved into the limits, and shortened only if it is longer than they.
+    """Shift a time range into `limits_s`, shrinking it only if it does not fit, and never below `MIN_RANGE_S`.
 
     Args:
         range_s: Start and end, in seconds since the epoch.

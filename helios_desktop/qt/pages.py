@@ -1,4 +1,4 @@
-"""Which cluster, file or page the window shows, and the transitions between them. Pure; `Navigator` applies them."""
+"""Top-level views of the main window, and the pure transition functions that `Navigator` applies to them."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -12,7 +12,7 @@ from helios_desktop.core.recordings.replay import Replay
 
 @dataclass(frozen=True)
 class Live:
-    """An open cluster. Its `monitor` is None until that has been created."""
+    """View of an open cluster. `monitor` is None until the monitor has been created."""
 
     cluster: OpenCluster
     monitor: Monitor | None
@@ -20,12 +20,12 @@ class Live:
 
 @dataclass(frozen=True)
 class File:
-    """A recording: a cluster without a present.
+    """View of a recording.
 
     Attributes:
-        live: The cluster that is still monitored behind the file, if any.
-        replay: The end of the file.
-        path: The file that the user named.
+        live: The cluster still being monitored in the background, if any.
+        replay: The replay, positioned at the end of the recording.
+        path: The path that the user opened.
     """
 
     live: Live | None
@@ -38,14 +38,14 @@ Content = Live | File
 
 @dataclass(frozen=True)
 class OnStartPage:
-    """The page with the saved clusters. `behind` is the cluster or file that the page covers, if any."""
+    """The start page, which lists saved clusters. `behind` is the view that it covers, if any."""
 
     behind: Content | None = None
 
 
 @dataclass(frozen=True)
 class OnAllClusters:
-    """The page with all open clusters. `behind` is the cluster or file that the page covers, if any."""
+    """The *All clusters* page, which lists open clusters. `behind` is the view that it covers, if any."""
 
     behind: Content | None = None
 
@@ -55,18 +55,18 @@ Shown = Page | Content
 
 
 def content_of(shown: Shown) -> Content | None:
-    """Return `shown`, or for the start page and *All clusters* the view that they cover; None if they cover nothing."""
+    """Return the current cluster or recording view, even if a page covers it, or None if there is none."""
     return shown.behind if isinstance(shown, Page) else shown
 
 
 def live_of(shown: Shown) -> Live | None:
-    """Return the live view of the cluster that is shown, or is behind a page or a file; None without such a cluster."""
+    """Return the current live view, even if a page or recording covers it, or None if there is none."""
     content = content_of(shown)
     return content.live if isinstance(content, File) else content
 
 
 def source_of(shown: Shown) -> Monitor | Replay | None:
-    """Return the open replay, otherwise the monitor of the live cluster; None if there is neither."""
+    """Return the current data source: the open replay, or else the live cluster's monitor, or None."""
     content = content_of(shown)
     if isinstance(content, File):
         return content.replay
@@ -76,7 +76,7 @@ def source_of(shown: Shown) -> Monitor | Replay | None:
 
 
 def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -> bool:
-    """Return whether two sources have one history, as a cluster has before and after logging in again."""
+    """Return whether two sources share the same history, such as monitors from before and after a new login."""
     if source is None or other is None or source.recording_path != other.recording_path:
         return False
     return source.recording_path is not None or source.config == other.config
@@ -91,10 +91,10 @@ def with_file(shown: Shown, replay: Replay, path: Path) -> Shown:
     Args:
         shown: The current view, whose live cluster is kept.
         replay: The open recording.
-        path: The file that the user named.
+        path: The path that the user opened.
 
     Returns:
-        The live cluster itself if the recording is its journal.
+        The recording's view, or the live view if the recording is the live cluster's journal.
     """
     live = live_of(shown)
     if live is not None and live.monitor is not None and live.monitor.recording_path == replay.recording_path:

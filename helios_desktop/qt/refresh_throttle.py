@@ -1,4 +1,4 @@
-"""Limits repainting: at most ten times per second, and never what is not visible."""
+"""Throttle panel refreshes to 10 Hz and skip hidden panels."""
 
 import logging
 import sys
@@ -16,33 +16,34 @@ from helios_protocol.message_types import PERIODIC_TYPES
 FRAME_MS: Final = 100
 QUIET_MS: Final = 200
 COALESCE_MS: Final = 80
-"""After `QUIET_MS` without messages, wait this long for others, and draw them together."""
+"""Delay for coalescing a burst of messages that follows `QUIET_MS` of inactivity."""
 AGE_MS: Final = 1040
-"""Ages are repainted although no message arrives: a silent cluster must show it.
+"""Refresh interval when no messages arrive, so that displayed ages reveal a silent cluster.
 
-This is slightly more than the second between the messages of a quiet cluster, which would otherwise be drawn twice.
+Slightly longer than an idle cluster's one-second message interval, to avoid refreshing twice per message.
 """
 STABLE_MS: Final = 2_500
-"""While the cluster is calm, periodic messages are drawn together at this interval."""
+"""Refresh interval for batching periodic messages while the cluster is stable."""
 MAX_DEFERRED: Final = 40
-"""More periodic messages than this are unusual, and are drawn immediately."""
+"""Maximum number of periodic messages to defer. Exceeding it is unusual and triggers a refresh."""
 STALL_MS: Final = 300
-"""A refresh that is later than this is logged: the window did not respond meanwhile."""
+"""Refresh delay above which the GUI is logged as unresponsive."""
 _BACKOFF_FACTOR: Final = 4
 """Pause after a refresh that exceeds `STALL_MS`, as a multiple of its duration. Painting uses part of the pause."""
 _MAX_BACKOFF_MS: Final = 10_000
-"""Limits the pause if the process was suspended during a refresh."""
+"""Maximum backoff, in case the process was suspended during a refresh."""
 _log = logging.getLogger(__name__)
 
 
 class RefreshThrottle(QObject):
-    """Calls each panel's `refresh` when there is new data, and every `AGE_MS` or `STABLE_MS` to update the ages.
+    """Scheduler that coalesces updates into rate-limited panel refreshes.
 
-    `refresh` must be cheap if nothing has changed. It is not called while the panel is hidden or the window is
-    minimised; all panels are refreshed when the window is shown again.
+    Each panel's `refresh` callback runs on new data, and every `AGE_MS` or `STABLE_MS` to update displayed ages. It
+    must be cheap if nothing has changed. It is not called while the panel is hidden or the window is minimised; all
+    panels are refreshed when the window is shown again.
 
     Args:
-        window: The window of the panels, which owns the pacer.
+        window: The window that contains the panels and owns the throttle.
         can_wait: Returns whether periodic messages can be drawn later without a visible difference.
     """
 
@@ -57,7 +58,7 @@ class RefreshThrottle(QObject):
 
         self._since_refresh = QElapsedTimer()
         self._since_refresh.start()
-        self._due_ms = inf  # when the next refresh is due, counted from the last one
+        self._due_ms = inf  # next refresh deadline, relative to the last refresh
         self._backoff_ms = 0
         self._frame_timer = QTimer(self, singleShot=True, timerType=Qt.TimerType.PreciseTimer)
         self._frame_timer.timeout.connect(self.refresh)
@@ -73,11 +74,11 @@ class RefreshThrottle(QObject):
         self._panels.append((panel, refresh))
 
     def on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
-        """Request a refresh if the observation needs one. Pass this method to `listen` of a cluster."""
+        """Request a refresh if the observation needs one. Register this with the cluster's `listen` method."""
         if self._is_requested:
             return
         if observation.kind is Kind.TICK and not events:
-            return  # after a tick, only the ages are new
+            return  # a tick only changes the displayed ages
 
         can_defer = self._is_stable and self._deferred_count < MAX_DEFERRED
         if can_defer and all(event.type in PERIODIC_TYPES for event in events):
@@ -86,7 +87,7 @@ class RefreshThrottle(QObject):
             self.request_refresh()
 
     def request_refresh(self) -> None:
-        """Refresh when the next frame is due."""
+        """Schedule a refresh for the next frame."""
         if self._is_requested:
             return
         self._is_requested = True
@@ -98,7 +99,7 @@ class RefreshThrottle(QObject):
             self._due_ms = min(self._due_ms, passed_ms + wait_ms)
 
     def refresh(self) -> None:
-        """Call the callback of each visible panel now. No panel is refreshed if the window is hidden or minimised."""
+        """Refresh all visible panels immediately, unless the window is hidden or minimised."""
         self._frame_timer.stop()
         self._is_requested = False
         self._deferred_count = 0
@@ -116,7 +117,7 @@ class RefreshThrottle(QObject):
                 continue
             try:
                 refresh()
-            except Exception as error:  # noqa: BLE001 - the others must not keep showing old data as live
+            except Exception as error:  # noqa: BLE001 - one failing panel must not leave the others stale
                 # Report it like any other error in a slot.
                 sys.excepthook(type(error), error, error.__traceback__)
 

@@ -1,4 +1,4 @@
-"""What all parts of a window read: what its navigator shows, the theme and the time format."""
+"""State shared by all widgets: cluster, selected time, theme and time format."""
 
 import time
 from collections.abc import Iterable, Sequence
@@ -45,33 +45,33 @@ class ViewContext(QObject):
     Args:
         theme: The initial colours. Change them with `set_appearance`.
         times: The initial time format.
-        settings: The window's settings, which store the user's choices; None to store nothing.
+        settings: Storage for UI preferences, or None to disable persistence.
 
     Attributes:
-        navigator: Changes what is shown.
-        description: Describes `incident`; None if no incident is shown. Change it with `show_description`.
-        periods: The `Timeline.periods` of the shown cluster; None until they are read.
-        elections: Its `Timeline.elections`.
+        navigator: The navigation controller.
+        description: The displayed incident's description, if any. Set it with `show_description`.
+        periods: The `Timeline.periods` of the displayed cluster, or None until loaded.
+        elections: The `Timeline.elections` of the displayed cluster.
     """
 
     source_changed = Signal()
-    """`source` has changed."""
+    """Emitted when `source` changes."""
     time_changed = Signal()
-    """Another time is shown, or more is known about the selected time."""
+    """Emitted when the selected time changes or more data is loaded for it."""
     leaving_cluster = Signal()
-    """Precedes `source_changed` if that is another cluster. Selections and filters end, being about the old one."""
+    """Emitted before `source_changed` when switching clusters, so that widgets can clear selections and filters."""
     appearance_changed = Signal()
-    """The theme, the time format or the machine's time zone has changed."""
+    """Emitted when the theme, time format or system time zone changes."""
     subscriptions_requested = Signal()
-    """The user clicked on "Turned off", which opens the subscriptions."""
+    """Emitted when the user clicks "Turned off" to open the subscription controls."""
     file_written = Signal(str, object)
-    """The user has saved a file: the sentence that says so, and its `Path`."""
+    """Emitted with a confirmation message and a `Path` when the user saves a file."""
     notes_changed = Signal()
-    """The user has added, changed or deleted a note."""
+    """Emitted when the user adds, edits or deletes a note."""
     incident_changed = Signal()
-    """The window shows another incident, or none."""
+    """Emitted when the displayed incident is switched or cleared."""
     description_changed = Signal()
-    """`description` has changed, as it does each second while the incident lasts."""
+    """Emitted when `description` changes, which is every second for an ongoing incident."""
 
     def __init__(self, theme: Theme, times: TimeStyle, settings: QSettings | None = None) -> None:
         super().__init__()
@@ -93,7 +93,7 @@ class ViewContext(QObject):
         self.elections: Sequence[Row] = ()
         self._no_periods_reason = LOADING
 
-        # The caches of `past` and `state`, each with the input from which it was computed
+        # Cached values of `past` and `state`, with their cache keys
         self._past: HistoricalHealth | None = None
         self._past_input: object = None
         self._present = _EMPTY_STATE
@@ -120,27 +120,27 @@ class ViewContext(QObject):
         if old is not new:
             self.source_changed.emit()
 
-    # What is shown
+    # Current view
 
     @property
     def source(self) -> ClusterSource | None:
-        """The monitor or replay whose data the panels draw; None if there is neither."""
+        """The monitor or replay that supplies the panels' data, if any."""
         return self.navigator.source
 
     @property
     def live(self) -> Monitor | None:
-        """The monitor of the cluster whose present or past is shown; None for a file."""
+        """The displayed cluster's monitor, even when viewing its history, or None for a recording."""
         return self.navigator.live
 
     @property
     def replay(self) -> Replay | None:
-        """The shown recording; None for a cluster."""
+        """The displayed recording, or None for a live cluster."""
         source = self.navigator.source
         return source if isinstance(source, Replay) else None
 
     @property
     def demo(self) -> DemoAccess | None:
-        """Access to the demo's gateway while the demo is shown; otherwise None."""
+        """Access to the demo gateway, or None unless the demo cluster is displayed."""
         cluster = self.navigator.cluster
         return None if cluster is None or self.live is None else cluster.demo
 
@@ -158,12 +158,12 @@ class ViewContext(QObject):
 
     @property
     def is_present(self) -> bool:
-        """Whether the window follows the present. A recording has none."""
+        """Whether live data is displayed. Always false for a recording."""
         return self.live is not None and self.navigator.selected is None
 
     @property
     def nav_state(self) -> NavigationState:
-        """What the user looks at. Change it with `navigator`."""
+        """The current navigation state. Change it through `navigator`."""
         return self.navigator.nav_state
 
     @property
@@ -173,15 +173,14 @@ class ViewContext(QObject):
 
     @property
     def incident(self) -> Incident | None:
-        """The incident that the window shows; None if no incident is shown. Compare incidents by their `key`."""
+        """The displayed incident, if any. Compare incidents by their `key`."""
         return None if self.description is None else self.description.incident
 
     def show_description(self, description: IncidentDescription | None) -> None:
         """Set `description`, and emit `incident_changed` and `description_changed` as needed.
 
         Args:
-            description: Describes the incident that the user has opened, or else the incident in the headline. None if
-                no incident is shown.
+            description: The description of the opened incident, or else of the headline's incident, or None.
         """
         before = self.description
         self.description = description
@@ -194,7 +193,7 @@ class ViewContext(QObject):
             self.description_changed.emit()
 
     def show_periods(self, periods: Sequence[Row] | None) -> None:
-        """Set `periods`, which can change what is known about the selected time. None if they cannot be read."""
+        """Set `periods`, and emit `time_changed` if the historical health changes. Pass None after a read error."""
         before = self.past
         self.periods = periods
         self._no_periods_reason = UNREADABLE
@@ -205,13 +204,13 @@ class ViewContext(QObject):
 
     @property
     def latest(self) -> ClusterState:
-        """The state at present, or at the end of a recording, whatever time is selected. Empty without a source."""
+        """The newest cluster state, regardless of the selected time. Empty if there is no source."""
         source = self.source
         return _EMPTY_STATE if source is None else source.state
 
     @property
     def end_ns(self) -> EpochNs:
-        """The present, or the end of a recording; 0 without a source."""
+        """The current time of a live cluster, the end of a recording, or 0 if there is no source."""
         if self.replay:
             return self.replay.last_ns
         if self.live:
@@ -220,7 +219,7 @@ class ViewContext(QObject):
 
     @property
     def missing(self) -> str:
-        """Why nothing is known about the selected time, such as `Loading…`; otherwise ""."""
+        """Placeholder text, such as `Loading…`, if data for the selected time is unavailable. Empty otherwise."""
         if (selected := self.navigator.selected) is None:
             return ""
         if selected.state is None:
@@ -231,27 +230,27 @@ class ViewContext(QObject):
 
     @property
     def is_loading(self) -> bool:
-        """Whether the selected time is still being read. Widgets keep their old values meanwhile, dimmed."""
+        """Whether data for the selected time is still loading. Meanwhile, widgets show their old values dimmed."""
         return self.missing == LOADING
 
     @property
     def state(self) -> ClusterState:
-        """The state at the shown time. While it is `missing`, this has the members, but nothing about them."""
+        """The cluster state at the displayed time. While `missing` is set, it lists the members without any data."""
         if (selected := self.navigator.selected) is None:
             if self._present_input is not self.latest:
-                # Without the latest figures, the cards would have only some of the statuses until a tick.
+                # Merge the latest statistics, or the cards would not reflect every status message until the next tick.
                 self._present = with_latest_stats(self.latest)
                 self._present_input = self.latest
             return self._present
 
-        # Before the first status, the cards would otherwise vanish, and move all below them.
+        # Keep the member list for times before the first status, or the cards would vanish and shift the layout.
         if selected.state is None or self.missing or not selected.state.nodes:
             return _without_reports(self.latest, selected.at_ns)
         return selected.state
 
     @property
     def past(self) -> HistoricalHealth | None:
-        """How the cluster was at the selected time; None if no time is selected."""
+        """The cluster's health at the selected time, or None if no time is selected."""
         if (selected := self.navigator.selected) is None:
             return None
         if self.missing:
@@ -264,11 +263,11 @@ class ViewContext(QObject):
 
     @property
     def names(self) -> ShortNames:
-        """The short names of the members."""
+        """Abbreviated member names."""
         return short_names(self.latest.members)
 
     def colours_with(self, nodes: Iterable[str]) -> dict[str, MemberColour]:
-        """Return the colours of the members and of `nodes`. A node has one colour, whichever others are asked for."""
+        """Return the colours of all members and `nodes`. Each node's colour is stable across calls."""
         slots = self.latest.all_colour_slots
         all_nodes = {*self.latest.role_spans, *self.latest.nodes, *nodes}
         self._former_nodes += sorted_names(all_nodes.difference(slots, self._former_nodes))
@@ -276,20 +275,20 @@ class ViewContext(QObject):
         return {node: colours[node] for node in all_nodes}
 
     def subscribe(self, topics: Iterable[Topic], *, is_on: bool = True) -> None:
-        """Turn subscriptions of the shown cluster on or off. For a file, this does nothing."""
+        """Turn subscriptions on or off for the displayed cluster. Has no effect on a recording."""
         if (monitor := self.live) is not None:
             monitor.subscribe(monitor.topics.union(topics) if is_on else monitor.topics.difference(topics))
 
     @property
     def now_ns(self) -> EpochNs:
-        """The time for which `state` is drawn; 0 without a source."""
+        """The displayed time, or 0 if there is no source."""
         if selected_ns := self.navigator.selected_ns:
             return selected_ns
         return 0 if self.source is None else self.source.now_ns()
 
     @property
     def present_ns(self) -> EpochNs:
-        """The current time, also beside a recording. A live monitor's clock is preferred."""
+        """The wall-clock time, even when viewing a recording. Uses the live monitor's clock if available."""
         return time.time_ns() if self.live is None else self.live.now_ns()
 
     @property
@@ -300,7 +299,7 @@ class ViewContext(QObject):
 
     @property
     def latest_health(self) -> ClusterHealth:
-        """The health of `latest`."""
+        """The newest health status, regardless of the selected time."""
         source = self.source
         return ClusterHealth(headline="", detail="") if source is None else assess(source.state, source.now_ns())
 
@@ -308,7 +307,8 @@ class ViewContext(QObject):
     def is_stable(self) -> bool:
         """Whether all connections work, and the cluster has been healthy for a minute or since an unknown time.
 
-        No duration is then shown in seconds. Unknown health with a leader counts as healthy.
+        In this state, no displayed duration needs updating every second. Unknown health with a leader counts as
+        healthy.
         """
         health = self.latest_health
         now_ns = self.end_ns
