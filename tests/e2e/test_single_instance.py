@@ -17,7 +17,7 @@ from tests.support.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, needs_qt]
 
-PASSED_ON = "Helios Desktop is already running, and opens this in its window.\n"
+PASSED_ON = "Helios Desktop is already running. Opening in the existing window.\n"
 
 
 @pytest.fixture
@@ -58,7 +58,7 @@ def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, da
         assert second.returncode == 0
         assert second.stdout == ""
         assert second.stderr == PASSED_ON
-        wait_until(lambda: any("opening what another start asked for" in log for log in logs(shell)))
+        wait_until(lambda: any("handling a request from a second launch" in log for log in logs(shell)))
         assert first.poll() is None
         assert next(data.glob("*.socket")).stat().st_mode & 0o077 == 0
 

@@ -94,7 +94,7 @@ class SingleInstance:
             if self._server.listen(self._name):
                 return False
             # Another process launched at the same time and won the race, so retry forwarding.
-        _log.warning("cannot listen for further starts: %s", self._server.errorString())
+        _log.warning("cannot listen for requests from later launches: %s", self._server.errorString())
         return False
 
     def serve(self, accept: Callable[[OpenRequest], object]) -> None:
@@ -134,9 +134,9 @@ def _receive(socket: QLocalSocket, accept: Callable[[OpenRequest], object]) -> N
     try:
         request = OpenRequest.decode(content)
     except msgspec.DecodeError as error:
-        _log.warning("invalid request of another start: %s", error)
+        _log.warning("invalid request from a second launch: %s", error)
     else:
-        _log.info("opening what another start asked for")
+        _log.info("handling a request from a second launch")
         accept(request)
 
 

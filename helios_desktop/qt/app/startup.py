@@ -72,7 +72,7 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
 
     instance = None if screenshot else SingleInstance(journal_folder().parent)
     if instance is not None and instance.forward(request):
-        print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
+        print("Helios Desktop is already running. Opening in the existing window.", file=sys.stderr)
         return 0
 
     async def main() -> int:

@@ -34,7 +34,7 @@ class ThresholdDialog(ModalDialog):
         add_row(form, f"Value ({unit})" if unit else "Value", self.value)
         self.body.addLayout(form)
         self.body.addWidget(
-            make_note("Higher values are amber in this graph of this cluster. Health and alerts do not change.")
+            make_note("This cluster's graph shows higher values in amber. Health and alerts are not affected.")
         )
 
         self.remove = make_button("Remove", self._remove)

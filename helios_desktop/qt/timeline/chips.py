@@ -17,7 +17,7 @@ from helios_desktop.qt.widgets.layouts import hbox
 
 _SHORT_FROM: Final = 10_000
 _TIPS: Final = {
-    RowKind.OUTAGES: "Times in which writes were stopped. Those in which they only may have paused are under Other.",
+    RowKind.OUTAGES: "Periods when writes were stopped. Possible pauses are listed under Other.",
     RowKind.ELECTIONS: "Counts the elections that were won, and lists all changes of role.",
     RowKind.PERIODIC: "Status and metrics messages. They are listed only on request.",
     RowKind.OTHER: "Times without data, planned work and other changes",
