@@ -1,4 +1,4 @@
-"""Answers from the reports of all observers: who is a member, who leads, who takes part, and whether writes work.
+"""Determine membership, leadership, reachability and write availability from all observers' reports.
 
-Each question has one file, which is the only place that decides it. Causes belong in `rules/`.
+Each of these is decided in exactly one module. Root cause diagnosis belongs in `rules/`.
 """

@@ -1,4 +1,7 @@
-"""How often does the cluster commit, and is the next commit overdue? A plain server shows nothing else about writes."""
+"""Estimate the cluster's commit frequency and detect overdue commits.
+
+For servers without protocol extensions, commits are the only evidence about writes.
+"""
 
 from bisect import bisect
 from collections.abc import Sequence
@@ -9,15 +12,15 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.state import WriteProgress
 from helios_protocol.timestamps import NS, EpochNs
 
-BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write per second, even if a status is late
+BUSY_GAP_NS: Final = 8 * NS // 5  # heuristic: one write per second, allowing for a late status
 MAX_GAP_NS: Final = 30 * NS
-"""A cluster with longer gaps between writes is idle in the gaps. We chose a round number."""
+"""Gap between writes beyond which the cluster is considered idle. The value is an arbitrary round number."""
 PAUSE_NS: Final = 9 * NS // 2
-"""No busy cluster pauses for this long. We chose one period of a gateway, whose status can come a little early."""
+"""Write pause that is abnormal for a busy cluster: one gateway status period, minus a margin for early arrival."""
 
 
 def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
-    """Return whether writes came so often until the last of `advances` that a status without one shows a pause."""
+    """Return whether the writes in `advances` are frequent enough that every status should show progress."""
     steps = _steps(evidence, advances)[-3:]
     gap_ns = evidence.paced(BUSY_GAP_NS)
     late_ns = max(gap_ns, BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
@@ -27,13 +30,13 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
-    """Return whether the cluster was busy until about this time or later."""
+    """Return whether the cluster was busy until at least shortly before `at_ns`."""
     advances = evidence.state.writes.advances
     return is_busy(evidence, advances) and at_ns - advances[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
 
 
 def usual_pause_ns(evidence: Evidence) -> int:
-    """Return the longest of the last pauses between writes, without idle times; 0 if there are too few."""
+    """Return the longest recent pause between writes, ignoring idle periods, or 0 if there are too few samples."""
     gaps_ns = [took_ns for took_ns, _writes in _steps(evidence, evidence.state.writes.advances)]
     if len(gaps_ns) < 3:
         return 0
@@ -41,7 +44,10 @@ def usual_pause_ns(evidence: Evidence) -> int:
 
 
 def _steps(evidence: Evidence, advances: Sequence[WriteProgress]) -> list[tuple[int, int]]:
-    """Return the time and the writes from each advance to the next. An outage says nothing about the clients."""
+    """Return the elapsed time and write count between consecutive `advances`.
+
+    Intervals that include an outage are skipped, because they do not reflect client activity.
+    """
     ends_ns = sorted(outage.ended_ns for outage in evidence.state.outages[-len(advances) :] if outage.ended_ns)
     return [
         (after.at_ns - before.at_ns, after.progress - before.progress)
@@ -51,9 +57,9 @@ def _steps(evidence: Evidence, advances: Sequence[WriteProgress]) -> list[tuple[
 
 
 def is_commit_overdue(evidence: Evidence) -> bool:
-    """Return whether a status shows that nothing was committed for longer than is usual in this cluster.
+    """Return whether the time since the last commit is unusually long for this cluster.
 
-    Only the members that are furthest ahead count, because the index of one that is cut off stands still anyway.
+    Only the most up-to-date member is considered, because a partitioned member's index stalls regardless.
     """
     highest = evidence.state.writes.highest
     observers = evidence.valid_observers.values()
@@ -70,11 +76,11 @@ def is_commit_overdue(evidence: Evidence) -> bool:
 
 
 def have_commits_ended(evidence: Evidence) -> bool:
-    """Return whether the cluster was busy, and its next commit is overdue. Its clients can also have paused."""
+    """Return whether a busy cluster has stopped committing. This may also mean that its clients have paused."""
     return is_busy(evidence, evidence.state.writes.advances) and is_commit_overdue(evidence)
 
 
 def has_committed_since(evidence: Evidence, since_ns: EpochNs) -> bool:
-    """Return whether something was certainly committed after `since_ns`."""
+    """Return whether a commit is known to have happened after `since_ns`."""
     advances = evidence.state.writes.advances
     return bool(advances) and advances[-1].after_ns > since_ns

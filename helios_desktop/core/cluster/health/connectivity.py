@@ -1,4 +1,4 @@
-"""Which members reach each other. A link without evidence is left out, so it is neither good nor bad news."""
+"""Determine which network links between members work. Links without evidence are omitted."""
 
 from typing import NamedTuple
 
@@ -11,8 +11,8 @@ class PeerLink(NamedTuple):
     """The network link between two members.
 
     Attributes:
-        first: The member id that sorts first.
-        second: The id of the other member.
+        first: The member ID that sorts first.
+        second: The other member's ID.
         works: False if the link fails in one direction or in both.
     """
 
@@ -22,12 +22,12 @@ class PeerLink(NamedTuple):
 
     @property
     def text(self) -> str:
-        """Either `Contact between n1 and n2.` or `No contact between n1 and n2.`, for the user."""
+        """User-facing description, such as `No contact between n1 and n2.`."""
         return f"{'Contact' if self.works else 'No contact'} between {self.first} and {self.second}."
 
 
 def peer_links(state: ClusterState) -> list[PeerLink]:
-    """Return the links that the valid reports prove to work or to fail, sorted."""
+    """Return a sorted list of the links that valid reports show to be working or failing."""
     evidence = Evidence(state)
     health = state.health
     members = health.members
@@ -43,7 +43,7 @@ def peer_links(state: ClusterState) -> list[PeerLink]:
                 continue
             if contact.is_lost:
                 add(node, peer, works=False)
-            # Messages in one direction prove no link, and the last ones can be from before a cut.
+            # One-way traffic does not confirm a link, and the last messages may predate a partition.
             elif all(members[end].reachability is Reachability.REACHABLE for end in (node, peer)):
                 add(node, peer, works=True)
 

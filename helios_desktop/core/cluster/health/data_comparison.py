@@ -1,4 +1,4 @@
-"""Compares the hashes of the members' data. A difference counts only if two comparisons in a row show it."""
+"""Detect data divergence by comparing members' hashes. A mismatch must occur twice in a row to be confirmed."""
 
 from itertools import chain
 from typing import NamedTuple
@@ -13,10 +13,10 @@ class ComparedData(NamedTuple):
     """The result of one comparison of the members' data hashes.
 
     Attributes:
-        groups: The members with the same data, the largest group first; empty unless two hashes were comparable.
-        incomparable: The members whose hash covers other revisions, because of a compaction.
-        is_confirmed: The data differs, and the comparison before had the same groups.
-        evidence: The last of the comparable hashes.
+        groups: Members grouped by hash, largest group first. Empty if fewer than two hashes were comparable.
+        incomparable: Members whose hash covers a different revision range because of compaction.
+        is_confirmed: Whether the hashes differ and the previous comparison produced the same groups.
+        evidence: The most recent comparable hash.
     """
 
     groups: tuple[tuple[str, ...], ...]
@@ -31,7 +31,7 @@ class ComparedData(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The result as a sentence for the user. Raises ValueError if `groups` is empty."""
+        """User-facing description of the result. Raises ValueError if `groups` is empty."""
         largest, *others = self.groups
         revision = self.revision
         names = names_text(sorted_names(chain.from_iterable(self.groups)))
@@ -64,9 +64,9 @@ def comparisons(state: ClusterState) -> dict[int, ComparedData]:
 
 
 def confirmed_difference(state: ClusterState) -> ComparedData | None:
-    """Return the last comparison that confirmed different data hashes among the members; None if there is none.
+    """Return the latest confirmed hash mismatch, or None if there is none or it has been resolved.
 
-    The result is also None if a later comparison found only equal hashes, with a member of each of the former groups.
+    A mismatch is resolved when a later comparison that includes a member from each group finds all hashes equal.
     """
     difference = None
     for comparison in comparisons(state).values():

@@ -1,7 +1,8 @@
-"""Finds members and clusters that report less than they had on disk.
+"""Detect loss of persisted data on a member or the whole cluster.
 
-A member never lowers its term (Raft paper, figure 2), and a leader has all committed entries (figure 3). A late message
-or a process that is still starting can look the same, so a loss is only suspected until later reports confirm it.
+A member's term never decreases (Raft paper, figure 2), and a leader has all committed entries (figure 3). A delayed
+message or a starting process can appear to violate these invariants, so a loss is only suspected until later reports
+confirm it.
 """
 
 from typing import Final
@@ -15,14 +16,14 @@ from helios_desktop.core.model.member_report import MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
-"""A loss is reported for this long. We chose it because nothing can show that the loss is over."""
+"""Duration for which a data loss is reported. It is fixed because no report can show that a loss is resolved."""
 
 
 def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
-    """Return whether the term of the whole cluster fell: the cluster was replaced, or restored from a copy.
+    """Return whether the cluster-wide term decreased, meaning that it was replaced or restored from a backup.
 
     Args:
-        state: Has `after` already, but still the highest term from before the status.
+        state: The state containing `after`, with its term not yet updated.
         before: The observer before its new status.
         after: The observer with the new status.
     """
@@ -31,7 +32,7 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     if cluster_term <= term:
         return False
 
-    # When the member's term fell, others may still have reported the old one.
+    # This member's term may have decreased earlier, while other members were still reporting the old term.
     own_losses = (loss.value for loss in state.data_losses if loss.value.node == after.node)
     had_fallen = any(term < (loss.old_term or 0) <= cluster_term for loss in own_losses)
     if not (had_fallen or _has_term_fallen(before, after)):
@@ -47,7 +48,7 @@ def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
     new = after.report.status
     if old is None or new is None or before.node != after.node or new.value.term is None:
         return False
-    # A lower term from the same process only means that messages overtook each other.
+    # A lower term from the same process only means that messages arrived out of order.
     may_have_restarted = (
         before.report.stopped is not None
         or before.report.restart is not after.report.restart
@@ -57,9 +58,9 @@ def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
 
 
 def _stored(status: MemberStatus) -> int:
-    """Return the member's revision, or else its highest index.
+    """Return the member's revision if it has one, otherwise its highest index.
 
-    After a restart, it commits nothing until the first write, but its log is there.
+    The last log index is included because a restarted member keeps its log but commits nothing until the next write.
     """
     if status.revision is not None:
         return status.revision
@@ -67,10 +68,10 @@ def _stored(status: MemberStatus) -> int:
 
 
 def suspect_data_loss(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
-    """Return the state with an unconfirmed `DataLoss` if a new status shows that the term or the stored data fell.
+    """Record an unconfirmed `DataLoss` if a new status shows that the term or the stored data has regressed.
 
     Args:
-        state: Has `after` already, but still the term and the write history from before the status.
+        state: The state containing `after`, with its term and write history not yet updated.
         before: The observer before its new status.
         after: The observer with the new status.
     """
@@ -88,7 +89,7 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
         if is_cluster and highest is not None:
             old_progress = highest.value
         if status.revision is not None and status.revision >= old_progress:
-            return state  # a snapshot of all its data was restored
+            return state  # restored from an up-to-date snapshot
 
         detail = f"the term fell from {old.value.term} to {status.term}"
         if _stored(status) < old_progress:
@@ -112,10 +113,10 @@ def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterSta
 
 
 def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState:
-    """Return the state with its `data_losses` checked against the newer statuses in `evidence`.
+    """Confirm or discard suspected data losses, based on the newer statuses in `evidence`.
 
     A suspected loss is dropped if a newer status refutes it, and otherwise confirmed after more than one status period.
-    Every loss is dropped after `DATA_LOSS_NS`. Confirming a loss of the whole cluster resets `state.writes`.
+    Every loss is dropped after `DATA_LOSS_NS`. Confirming a cluster-wide loss resets `state.writes`.
     """
     records = []
     for record in state.data_losses:
@@ -136,7 +137,7 @@ def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState
         wait_ns = evidence.capabilities.status_period_ns + NS
         is_cluster = not loss.node
         if is_cluster and not any(status.role is Role.LEADER for status in newer_statuses):
-            wait_ns *= 4  # only a leader is sure to have all committed entries
+            wait_ns *= 4  # only a leader is guaranteed to have all committed entries
         if newer_statuses and age_ns >= wait_ns:
             records.append(Sourced(replace(loss, is_confirmed=True), record.observation))
             if is_cluster:

@@ -1,4 +1,4 @@
-"""The reports that are still valid at one point in time. A statement about the present rests only on these."""
+"""Select and query the member reports that are still valid. Current health is derived only from these reports."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations
@@ -13,25 +13,25 @@ from helios_desktop.core.model.member_report import Capabilities, Contact, Measu
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_protocol.timestamps import NS, EpochNs
 
-MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
+MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # heuristic: the 2 s metrics polling interval, plus a margin
 _LAST_COMMIT_NS: Final = 2 * NS
-"""A commit can seem this much later than the response that allowed it, whose time is reported in whole seconds."""
+"""Maximum apparent delay between a peer's response and the resulting commit, given whole-second contact times."""
 _FIRST_SYNC_NS: Final = 60 * NS
-"""How long a new member may stay empty before it counts as partitioned. Leaves time for a snapshot transfer."""
-_SAME_START_NS: Final = 60 * NS  # our choice: an uptime can be late, or rounded
-_STATUSES_UNTIL_FOUND: Final = 4  # our choice: other members are tried after the second status, plus a margin
+"""Grace period before an empty new member counts as partitioned, allowing for a snapshot transfer."""
+_SAME_START_NS: Final = 60 * NS  # heuristic: uptimes may be delayed or rounded
+_STATUSES_UNTIL_FOUND: Final = 4  # heuristic: member discovery starts after the second status, plus a margin
 
 
 class PeerContact(Struct, frozen=True, gc=False):
-    """Whether a member receives the messages that it expects from a peer.
+    """State of a member's contact with one peer.
 
     Attributes:
-        is_lost: Whether the messages have stopped; None if the report proves nothing.
-        silent_ns: How long the expected messages had been missing at the time of the report.
-        contact_ns: A message arrived at this time or later; None if no message is known.
+        is_lost: Whether the expected messages have stopped, or None if the report is inconclusive.
+        silent_ns: Time without the expected messages, as of the report.
+        contact_ns: Lower bound on the last message's arrival time, or None if no message is known.
         observation: The member's report.
-        hung_ns: The part of `silent_ns` since the peer last refused a request; all of it if the peer never did, and 0
-            while the peer is refusing requests.
+        hung_ns: Portion of `silent_ns` since the peer last refused a request. Equal to `silent_ns` if it never did, and
+            0 while it is refusing requests.
     """
 
     is_lost: bool | None
@@ -42,24 +42,26 @@ class PeerContact(Struct, frozen=True, gc=False):
 
 
 class Evidence:
-    """The reports that are valid at the time of a state.
+    """Read-only view of the member reports that are valid at `state.now_ns`.
+
+    All `node` arguments are node IDs, as in the keys of `ClusterState.members`.
 
     Args:
-        state: The state, which is judged at its own `now_ns`.
+        state: The cluster state to query.
 
     Attributes:
-        capabilities: The capabilities of the server that is polled most slowly.
-        has_peer_reports: Some server has reported which of its peers respond, or is about to.
-        duplicates: The ids that two nodes claim.
-        observers: The observer of each member by node id, whether its report is valid or not.
-        valid_observers: The entries of `observers` whose last status or role is still current.
-        measured: By node id, the reports whose last measurement is current, whether their status is or not.
-        voters: The members that vote.
-        quorum: How many voters are a majority.
-        is_half_enough: The server elects and commits with one voter fewer than `quorum`.
-        is_partial: There may be more members than are known.
-        cut_off_ns: A peer that is silent, but still reports to the monitor, counts as slow until this time has passed.
-        conditions: What the sources have themselves proved about the cluster or its members, by cause.
+        capabilities: Capabilities of the least frequently polled server.
+        has_peer_reports: Whether any server has reported its peers' reachability, or is expected to.
+        duplicates: IDs claimed by more than one node.
+        observers: Observers by node ID, including those with stale reports.
+        valid_observers: Subset of `observers` whose last status or role is still current.
+        measured: Reports with a current measurement, by node ID. Their status may be stale.
+        voters: IDs of the voting members.
+        quorum: Number of voters needed for a majority.
+        is_half_enough: Whether the servers can elect and commit with one voter fewer than `quorum`.
+        is_partial: Whether the member list may be incomplete.
+        cut_off_ns: Time without peer contact after which a member that still reports to the monitor counts as
+            partitioned rather than slow.
     """
 
     def __init__(self, state: ClusterState) -> None:
@@ -70,7 +72,7 @@ class Evidence:
         self.has_peer_reports = state.has_peer_reports or self.capabilities.reports_measurements
 
         self.duplicates = self._find_duplicates()
-        # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.
+        # If nodes share an ID, only use the leader's reports, which are still correct about the other members.
         usable_observers = [
             observer
             for observer in state.observers.values()
@@ -83,12 +85,12 @@ class Evidence:
         dropped = {change.node for change in state.changes if change.kind == "dropped"}
         self.voters = frozenset(node for node, member in state.members.items() if not member.is_learner) - dropped
         self.quorum = quorum_of(len(self.voters))
-        # A Go leader commits only when a peer responds, so one of two is not enough.
+        # A Go leader commits only when a peer responds, so this does not apply to two-voter clusters.
         self.is_half_enough = self.capabilities.commits_with_half and len(self.voters) % 2 == 0 and self.quorum > 2
         self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
 
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
-        # The rules ask for these a hundred times per tick.
+        # Precomputed because the rules query these about a hundred times per tick.
         self.measured = {
             node: observer.report for node, observer in self.observers.items() if self._is_measured(observer)
         }
@@ -96,20 +98,20 @@ class Evidence:
         self._missing_links = {node: self._count_missing_links(node) for node in self.measured}
 
     def paced(self, duration_ns: int) -> int:
-        """Return `duration_ns` times the slowdown of polling, so that the duration covers as many reports as usual."""
+        """Scale a duration by the polling slowdown factor, so that it covers the usual number of reports."""
         return duration_ns * self.capabilities.slowdown
 
     @property
     def last_outage(self) -> Outage | None:
-        """The newest outage, whether it has ended or not."""
+        """The most recent outage, which may be ongoing."""
         return self.state.outages[-1] if self.state.outages else None
 
     @property
     def last_leadership(self) -> LeadershipSpan | None:
-        """The span of the last known leader, whether it still leads or not."""
+        """The most recent leadership span, which may have ended."""
         return self.state.leaderships[-1] if self.state.leaderships else None
 
-    # What the members report about themselves
+    # Members' own reports
 
     def _is_valid(self, observer: ObserverState) -> bool:
         report = observer.report
@@ -117,7 +119,7 @@ class Evidence:
             observer.connection.is_catching_up
             or observer.is_refused
             or observer.is_late
-            or observer.connection.attempt > 1  # also during the next attempt
+            or observer.connection.attempt > 1  # stays invalid while retrying
             or report.stopped is not None
             or report.role is None
         ):
@@ -125,9 +127,9 @@ class Evidence:
         return self.now_ns - report.reported_ns <= observer.valid_ns
 
     def _find_duplicates(self) -> frozenset[str]:
-        """Return the ids that two nodes claim: a configuration error, and no change of a role.
+        """Return the IDs claimed by more than one node, so that they are not mistaken for role changes.
 
-        Such a node reports on a peer with its own id, or another server reports another role or uptime for that id.
+        An ID is a duplicate if a node lists a peer with its own ID, or servers report conflicting roles or uptimes.
         """
         by_node: dict[str, list[ObserverState]] = {}
         for observer in self.state.observers.values():
@@ -148,10 +150,7 @@ class Evidence:
         return None if latest is None else latest.report.last_report
 
     def status(self, node: str) -> MemberStatus | None:
-        """Return the member's status if it is valid, and no later change of its role is known.
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
-        """
+        """Return the member's status, or None if it is stale or superseded by a role change."""
         return self._statuses.get(node)
 
     def _current_status(self, observer: ObserverState) -> MemberStatus | None:
@@ -161,10 +160,7 @@ class Evidence:
         return report.status.value if self.now_ns - report.status.at_ns <= observer.valid_ns else None
 
     def measurements(self, node: str) -> tuple[Measurement, ...]:
-        """Return the member's last measurements, oldest first; none if the latest is not current.
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
-        """
+        """Return the member's recent measurements, oldest first, or an empty tuple if the latest is stale."""
         return self.measured[node].measurements if node in self.measured else ()
 
     def _is_measured(self, observer: ObserverState) -> bool:
@@ -174,26 +170,20 @@ class Evidence:
         return self.now_ns - measurements[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS)
 
     def has_no_leader(self, node: str) -> bool:
-        """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4).
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
-        """
+        """Return whether the member explicitly reports having no leader, rather than just omitting it (wire.md §4)."""
         if node in self.valid_observers and self.valid_observers[node].report.has_role(Role.CANDIDATE):
             return True
         status = self.status(node)
         if status is None or status.has_leader is not False:
             return False
 
-        # A follower pushes nothing when it finds a leader, so its status is outdated by the next election.
+        # Followers push no update when they find a leader, so a later election supersedes the status.
         if self.capabilities.pushes_changes and self.last_leadership is not None:
             return (self.last_leadership.elected_ns or 0) <= status.at_ns
         return True
 
     def is_running(self, node: str, since_ns: EpochNs) -> bool:
-        """Return whether the member's report is valid, with no late status and no restart after the time `since_ns`.
-
-        `node` is the member's id.
-        """
+        """Return whether the member has been reporting on time, without a restart, since `since_ns`."""
         observer = self.valid_observers.get(node)
         if observer is None or observer.freshness.steady_ns is None:
             return False
@@ -201,14 +191,12 @@ class Evidence:
         restart_ns = 0 if restart is None else restart.at_ns
         return max(observer.freshness.steady_ns, restart_ns) <= since_ns
 
-    # What the members report about their peers
+    # Reports about peers
 
     def missing_links(self, node: str) -> int:
-        """Return how many of the member's peer links were down in its last measurement; 0 if that is unknown.
+        """Return the number of peer links that were down in the member's last measurement, or 0 if unknown.
 
-        Peers that have never run, or have only just been added, do not count.
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
+        Peers that have never started or were only just added are excluded.
         """
         return self._missing_links.get(node, 0)
 
@@ -224,11 +212,9 @@ class Evidence:
         return [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
 
     def is_cut_off(self, node: str) -> bool:
-        """Return whether the member's `missing_links` point to the member itself, and not to stopped peers.
+        """Return whether the member's missing links indicate that it is partitioned, not that its peers are down.
 
-        That is the case if all its links are down, or more links than there are peers without a current measurement.
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
+        This is the case if all links are down, or the missing links outnumber the peers without current metrics.
         """
         peers = self._started_peers(node)
         unmeasured_peers = sum(not self.measurements(peer) for peer in peers)
@@ -236,12 +222,10 @@ class Evidence:
         return missing_links > unmeasured_peers or 0 < missing_links == len(peers)
 
     def contacts(self, node: str) -> Mapping[str, PeerContact]:
-        """Return the member's contact with each peer from which it expects messages in its present role.
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
+        """Return the member's contact with each peer that it expects messages from in its current role.
 
         Returns:
-            The contacts by peer id; empty if the member has no current report of them.
+            The contacts by peer ID. Empty if the member has no current peer report.
         """
         if node not in self._contacts:
             observer = self.valid_observers.get(node)
@@ -249,7 +233,7 @@ class Evidence:
         return self._contacts[node]
 
     def contact_report(self, observer: ObserverState) -> Sourced[Mapping[str, Contact]] | None:
-        """Return an observer's report on its peers; None if it is stale or predates the node's current role."""
+        """Return an observer's peer report, or None if it is stale or predates the node's current role."""
         contacts = observer.report.contacts
         role = observer.report.role
         if contacts is None or role is None or contacts.at_ns < role.at_ns:
@@ -268,10 +252,10 @@ class Evidence:
         since_ns = role.at_ns
         if role.value not in (Role.LEADER, Role.CANDIDATE):
             if observer.capabilities.reports_latency or report.term is None:
-                return  # a follower sends no RPCs, and only repeats what it measured in another role
+                return  # followers send no RPCs, so their data is left over from a previous role
             since_ns = max(since_ns, report.term.at_ns)
 
-        # A Helios candidate asks each peer only once per term, so a response in its present term is the last one due.
+        # A Helios candidate requests each vote only once per term, so no further response is expected in that term.
         is_asking = role.value is Role.CANDIDATE and observer.capabilities.reports_latency
         asked_ns = report.term.at_ns - observer.valid_ns if is_asking and report.term is not None else None
 
@@ -279,18 +263,18 @@ class Evidence:
             if contact.is_latency_only:
                 continue
 
-            # No messages were due before both had their roles.
+            # No messages were expected before the member took its role and the peer joined.
             silent_ns = contacts.at_ns - max(since_ns, member_since_ns(self.state, peer), contact.quiet_ns or 0)
             is_overdue = silent_ns > timeout_ns
             is_lost = _is_lost(contact, contacts.at_ns - timeout_ns, asked_ns, is_overdue=is_overdue)
 
             refusal_age_ns = contacts.at_ns - (contact.refused_ns or 0)
-            # A leader asks many times between two reports, but a candidate may not have asked at all.
+            # A leader sends many requests between two reports, but a candidate may have sent none.
             is_refused = refusal_age_ns < (observer.valid_ns if is_asking else NS)
             hung_ns = 0 if is_refused else min(silent_ns, refusal_age_ns)
             yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation, hung_ns)
 
-    # What the monitor watches
+    # Monitoring coverage
 
     def is_connecting(self, node: str | None = None) -> bool:
         """Return whether the monitor's first attempt to connect to a member may still be pending.
@@ -299,7 +283,7 @@ class Evidence:
         member. Always False without `Capabilities.lists_servers`.
 
         Args:
-            node: The member's id; None for any member.
+            node: The member's ID, or None for any member.
         """
         if not self.capabilities.lists_servers:
             return False
@@ -316,12 +300,10 @@ class Evidence:
         )
 
     def is_watched(self, node: str) -> bool:
-        """Return whether the monitor reads the member's own server, or tries to connect to it.
+        """Return whether the monitor is connected to the member's own server, or is trying to connect.
 
-        A server names its member only when it responds. So a member without an observer also counts, if there are at
-        least as many failing servers without a name as there are such members.
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
+        A server's node ID is unknown until it responds. Members without an observer therefore also count if there are
+        enough failing, unidentified servers to account for all of them.
         """
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.active_observers)
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
@@ -330,7 +312,7 @@ class Evidence:
 
     @property
     def with_other_role(self) -> set[str]:
-        """The voters whose last state is no role that we know. They may have no vote."""
+        """Voters that last reported an unrecognized role, and therefore may not actually vote."""
         return {node for node in self.voters & self.observers.keys() if self.observers[node].report.other_role}
 
     def lacks_quorum_without(self, voters: int) -> bool:
@@ -343,10 +325,7 @@ class Evidence:
         return len(self.voters) - voters < needed_voters
 
     def has_joined(self, node: str, within_ns: int) -> bool:
-        """Return whether the member was added to the cluster at most `within_ns` before `now_ns`.
-
-        `node` is a node ID, as in the keys of `ClusterState.members`.
-        """
+        """Return whether the member was added to the cluster within the last `within_ns`."""
         additions = (change for change in self.state.changes if change.kind == "added" and change.node == node)
         return any(self.now_ns - change.at_ns <= within_ns for change in additions)
 
@@ -357,15 +336,15 @@ class Evidence:
         return self.has_joined(node, _FIRST_SYNC_NS if is_empty else self.cut_off_ns)
 
     def can_commit(self, node: str, within_ns: int = 0) -> bool | None:
-        """Return whether a leader can commit entries, judging by its reported contact with its peers.
+        """Return whether a leader can commit entries, based on its reported contact with its peers.
 
         Args:
             node: The leader's ID.
             within_ns: A lost peer still counts as in contact if it has been silent for at most this long.
 
         Returns:
-            True if the leader has contact with a quorum. False if it has lost the quorum, unless it
-            `commits_without_majority`. None if the contact with too many peers is unknown.
+            True if the leader has contact with a quorum. False if it has lost the quorum, unless
+            `commits_without_majority` is true. None if the contact with too many peers is unknown.
         """
         contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
         lost = sum(
@@ -379,13 +358,13 @@ class Evidence:
     def commits_without_majority(self, node: str) -> bool:
         """Return whether `node` is a leader that has committed entries while it had no contact with a majority.
 
-        Raft rules that out, so True points to a faulty server. A silent peer that still follows `node` counts as in
+        Raft forbids this, so True indicates a faulty server. A silent peer that still follows `node` counts as in
         contact. Always False if the status has a revision, as with etcd.
         """
         status = self.status(node)
         contacts = self.contacts(node)
         if status is None or status.role is not Role.LEADER or status.revision is not None:
-            return False  # a revision also grows by entries that were committed long before
+            return False  # revisions also advance when long-committed entries are applied
 
         non_followers = (contacts[peer] for peer in self.voters & contacts.keys() if self.leader_of(peer) != node)
         lost_contacts = [contact for contact in non_followers if contact.is_lost]
@@ -398,9 +377,9 @@ class Evidence:
         return any(since_ns <= advance.after_ns and advance.at_ns <= until_ns for advance in advances)
 
     def leader_of(self, node: str) -> str | None:
-        """Return the leader that a follower names, or else the member that leads its term; None if there is none.
+        """Return the ID of the leader that a follower reports, falling back to the leader of its term.
 
-        `node` and the result are node IDs. The result is also None if `node` itself leads, or has no valid status.
+        Return None if there is no such leader, or if `node` is itself a leader or has no valid status.
         """
         own_status = self.status(node)
         if own_status is None or own_status.role is Role.LEADER or own_status.has_leader is False:
@@ -415,7 +394,7 @@ class Evidence:
 
 
 def _slowest_capabilities(state: ClusterState) -> Capabilities:
-    # Sessions announce a new pace one after another, and a session that was closed no longer does.
+    # Sessions announce a new polling rate one at a time, and closed sessions never do.
     observers = [observer for observer in state.observers.values() if observer.node]
     open_observers = [observer for observer in observers if observer.connection.phase is not Phase.CLOSED]
     paces = (observer.capabilities for observer in open_observers or observers)
@@ -423,7 +402,7 @@ def _slowest_capabilities(state: ClusterState) -> Capabilities:
 
 
 def _are_different_processes(observers: Sequence[ObserverState]) -> bool:
-    """Return whether valid reports under one id have roles or uptimes that a single process cannot have."""
+    """Return whether reports for the same node ID have conflicting roles or uptimes."""
     if len(observers) == 1:
         return False
 
@@ -442,13 +421,13 @@ def _are_different_processes(observers: Sequence[ObserverState]) -> bool:
 
 
 def _is_lost(contact: Contact, recent_ns: EpochNs, asked_ns: EpochNs | None, *, is_overdue: bool) -> bool | None:
-    """Return `PeerContact.is_lost`.
+    """Return whether a member has lost contact with a peer, or None if the report is inconclusive.
 
     Args:
-        contact: What a member reports about a peer.
-        recent_ns: Only a message since this time shows that the peer responds.
-        asked_ns: When the member sent its only request, if it is a candidate; otherwise None.
-        is_overdue: The peer has been silent for a timeout in which messages were due.
+        contact: The member's report on the peer.
+        recent_ns: The cutoff time. Older messages do not show that the peer is responding.
+        asked_ns: The time of the member's vote request if it is a candidate, otherwise None.
+        is_overdue: Whether expected messages have been missing for longer than the contact timeout.
     """
     if contact.quiet_ns is None:
         return True if contact.is_failing else None
@@ -465,5 +444,5 @@ def _is_first_attempt(observer: ObserverState) -> bool:
 
 
 def quorum_of(voters: int) -> int:
-    """Return the majority of `voters`, the number of voting members including unreachable ones (Raft paper §5.2)."""
+    """Return the quorum size for the given number of voters, including unreachable ones (Raft paper §5.2)."""
     return voters // 2 + 1

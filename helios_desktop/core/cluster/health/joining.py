@@ -1,4 +1,4 @@
-"""Handling of Helios nodes that run before the cluster lists them, because they are new or were rebuilt.
+"""Handle new or rebuilt Helios nodes that are running but have not joined the cluster yet.
 
 etcd needs none of this: a member must be added before it can start.
 """
@@ -33,9 +33,9 @@ def is_waiting_to_join(state: ClusterState, observer: ObserverState) -> bool:
 
 
 def admit_new_members(before: ClusterState, after: ClusterState) -> ClusterState:
-    """Return `after` without what its new members reported before they joined.
+    """Return `after` with newly added members' pre-join reports discarded.
 
-    Otherwise a rebuilt node would be compared with its former self, and its wait would count as a partition.
+    Otherwise, a rebuilt node would be compared with its old data, and waiting to join would look like a partition.
     """
     new_nodes = after.members.keys() - before.members.keys()
     if not before.members or not new_nodes or after.lists_servers:

@@ -1,4 +1,4 @@
-"""Who is the leader? This is the only place that decides it."""
+"""Determine the cluster leader. Single source of truth for leadership."""
 
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
@@ -13,19 +13,19 @@ from helios_desktop.core.model.member_report import MemberReport, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 ELECTION_NS: Final = 10 * NS
-"""A follower notices by then that its leader is gone. In our runs, a Go follower took up to 8 s."""
+"""Maximum time for a follower to detect leader loss. Go followers took up to 8 s in our tests."""
 
 
 class Leadership(Struct, frozen=True, gc=False):
-    """Whether the cluster has a leader, and which.
+    """Result of leader detection.
 
     Attributes:
-        exists: False only if so many members have no leader that the rest cannot have one; None if unknown.
-        leader: The leader's id. It can be None although `exists` is True, because not all followers name their leader
+        exists: Whether there is a leader, or None if unknown. False only if so many members are leaderless that the
+            rest cannot form a quorum.
+        leader: The leader's ID. May be None even if `exists` is True, because not all followers report their leader
             (wire.md §4).
         term: The leader's term, if known.
-        gets_no_responses: A majority follows the leader, but their responses are lost, so that nothing can be
-            committed.
+        gets_no_responses: Whether a majority follows the leader but their responses are lost, so nothing commits.
     """
 
     exists: bool | None = None
@@ -35,11 +35,12 @@ class Leadership(Struct, frozen=True, gc=False):
 
 
 def find_leadership(evidence: Evidence) -> Leadership:
-    """Determine from the members' reports whether the cluster has a leader, which member it is, and its term.
+    """Determine the cluster's leader and term from the members' reports.
 
-    Members that claim to lead are tried from the highest term down. The first that was not deposed and may be able
-    to commit is chosen. If it cannot commit but a majority follows in its term, a leader exists, and is named only
-    with `gets_no_responses`. Otherwise the followers' reports decide; `exists` is None if they are insufficient.
+    Leadership claims are checked in descending term order, and the first claimant that has not been deposed and may be
+    able to commit wins. If a claimant cannot commit but a majority follows in its term, a leader exists, but is
+    identified only if `gets_no_responses` applies. Otherwise, the followers' reports are used, and `exists` is None if
+    they are inconclusive.
     """
     voters = {node: observer for node, observer in evidence.valid_observers.items() if node in evidence.voters}
     leaderless = set(filter(evidence.has_no_leader, voters))
@@ -55,13 +56,13 @@ def find_leadership(evidence: Evidence) -> Leadership:
                 return Leadership(True, claim.node, claim.term or None, gets_no_responses=True)
             return Leadership(True, None, claim.term or None)
         if is_cut_off:
-            leaderless |= {claim.node, *followers}  # nothing that it accepts is committed
+            leaderless |= {claim.node, *followers}  # this leader cannot commit
 
     return _by_followers(voters, leaderless, evidence)
 
 
 class _Claim(NamedTuple):
-    """A voter's report that it leads."""
+    """A voter's claim to be the leader."""
 
     term: int
     at_ns: EpochNs
@@ -69,19 +70,19 @@ class _Claim(NamedTuple):
 
 
 def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Claim]:
-    """Return the claims to lead, the most credible first."""
-    # A member that became leader without naming its term is in the latest one.
+    """Return the leadership claims, most credible first."""
+    # Assume the latest term for a leader that has not reported its own.
     latest_term = evidence.state.term or 0
     reports = {node: observer.report for node, observer in voters.items() if observer.report.has_role(Role.LEADER)}
     claims = (_Claim(report.present_term or latest_term, report.reported_ns, node) for node, report in reports.items())
 
-    # In a split brain, the known leader stays. Otherwise each status would be a change of the leader.
+    # During a split brain, prefer the current leader. Otherwise, every status would look like a leader change.
     last_leader = evidence.state.health.leader
     return sorted(claims, key=lambda claim: (claim.term, claim.node == last_leader, claim), reverse=True)
 
 
 def _is_deposed(claim: _Claim, leaderless: Collection[str], evidence: Evidence) -> bool:
-    """Return whether too many voters have left the claim's term or lost their leader since, or another has led."""
+    """Return whether a claimant has been replaced, or too many voters are now leaderless or in a later term."""
     in_later_term = _count_later(claim.term, evidence)
     without_leader = sum(evidence.valid_observers[node].report.reported_ns > claim.at_ns for node in leaderless)
     is_deserted = evidence.lacks_quorum_without(max(in_later_term, without_leader))
@@ -92,16 +93,16 @@ def _are_responses_overdue(claim: _Claim, followers: Collection[str], evidence: 
     """Return whether the leader should have had responses from a majority by now."""
     advances = evidence.state.writes.advances
     if advances and evidence.now_ns - advances[-1].at_ns <= evidence.cut_off_ns:
-        return False  # while a leader commits, a majority responds
+        return False  # recent commits imply that a majority responds
 
-    # A follower that has just come back had no time to respond.
+    # A follower that has just recovered has not had time to respond.
     due_ns = claim.at_ns - evidence.capabilities.contact_timeout_ns
     running_followers = sum(evidence.is_running(node, due_ns) for node in followers)
     return running_followers + 1 >= evidence.quorum
 
 
 def _by_followers(voters: Mapping[str, ObserverState], leaderless: Collection[str], evidence: Evidence) -> Leadership:
-    """Return what the followers show, if no member credibly reports that it leads."""
+    """Infer leadership from the followers' reports when there is no credible leadership claim."""
     leadership = _find_named_leader(evidence)
     if leadership is not None and not evidence.lacks_quorum_without(_count_later(leadership.term or 0, evidence)):
         return leadership
@@ -111,7 +112,7 @@ def _by_followers(voters: Mapping[str, ObserverState], leaderless: Collection[st
         if node not in leaderless and is_steady_follower(observer) and not observer.capabilities.names_leader:
             report_times_by_term.setdefault(_term(observer), []).append(observer.report.reported_ns)
     for term, reported_ns in report_times_by_term.items():
-        # Without heartbeats, they would have become candidates.
+        # Without heartbeats, these followers would have become candidates.
         if len(reported_ns) >= evidence.quorum:
             return Leadership(True, _find_earlier_leader(term, max(reported_ns), evidence), term or None)
 
@@ -131,17 +132,14 @@ def is_reported_stopped(observer: ObserverState) -> bool:
 
 
 def find_elections(state: ClusterState, since_ns: EpochNs) -> list[LeadershipSpan]:
-    """Return the first span of each leader whose election was seen after `since_ns`, oldest first.
-
-    The spans are from `state.leaderships`.
-    """
+    """Return the leadership spans that started with an observed election after `since_ns`, oldest first."""
     return [span for span in state.leaderships if span.elected_ns == span.since_ns > since_ns]
 
 
 def election_time_ns(state: ClusterState, span: LeadershipSpan) -> EpochNs | None:
-    """Return when the leader of `span`, one of `state.leaderships`, was elected.
+    """Return the election time for a span from `state.leaderships`.
 
-    The result is None if the election was not seen, or was only noticed at the end of a period without any status.
+    Return None if the election was not observed, or was only detected at the end of a period without data.
     """
     elected_ns = span.elected_ns
     ends_ns = (blind.until_ns for blind in state.blind_spans[-20:])
@@ -153,9 +151,9 @@ def _term(observer: ObserverState) -> int:
 
 
 def _count_later(term: int, evidence: Evidence) -> int:
-    """Return how many voters are in a later term. They never follow the leader of `term` again.
+    """Count the voters that have moved past `term`, and will therefore never follow its leader again.
 
-    Without reports on peers, nothing else would refute that leader once such a voter has fallen silent.
+    Without peer reports, stale voters count too: nothing else would disprove that leader once they go silent.
     """
     observers = evidence.valid_observers if evidence.has_peer_reports else evidence.observers
     terms = (_term(observer) for node, observer in observers.items() if node in evidence.voters)
@@ -163,7 +161,7 @@ def _count_later(term: int, evidence: Evidence) -> int:
 
 
 def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
-    """Return whether another member was leader in a later term. The old leader may never learn that."""
+    """Return whether another member has been leader in a later term, which the old leader may never find out."""
     last = evidence.last_leadership
     if last is None or last.leader == node:
         return False
@@ -172,7 +170,7 @@ def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
 
 
 def _find_named_leader(evidence: Evidence) -> Leadership | None:
-    """Return the leader that followers name, unless it denies that or may be lost."""
+    """Return the leader reported by followers, unless that member denies being leader or may be down."""
     leadership: Leadership | None = None
     for node, observer in evidence.valid_observers.items():
         status = evidence.status(node)
@@ -189,9 +187,10 @@ def _find_named_leader(evidence: Evidence) -> Leadership | None:
 
 
 def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
-    """Return whether a follower had contact with its leader later than the monitor, as far as it reports that.
+    """Return whether a follower has heard from its leader more recently than the monitor has.
 
-    It goes on naming a dead leader until its election timeout, which can be many seconds.
+    Followers keep reporting a dead leader until their election timeout, which can take many seconds. The check passes
+    if the leader itself is reporting, or the follower has no contact data.
     """
     contact = evidence.contacts(follower).get(leader)
     observer = evidence.observers.get(leader)
@@ -205,9 +204,9 @@ def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
 
 
 def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str | None:
-    """Return the leader of a term by earlier reports, since a term has only one; None if it no longer leads.
+    """Return the previously seen leader of `term`, or None if it may no longer be leader.
 
-    `reported_ns` is when a follower last reported that the term continues.
+    This relies on each term having only one leader. `reported_ns` is the time of the last follower report in the term.
     """
     last = evidence.last_leadership
     if last is None or last.term != term or last.leader in evidence.valid_observers:
@@ -216,7 +215,8 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
     observer = evidence.observers.get(last.leader)
     advances = evidence.state.writes.advances
     if observer is not None and observer.freshness.last_status_ns is not None:
-        # It may have ended together with its statuses, unless it has committed since, or is still followed much later.
+        # The leader may have died when its statuses stopped, unless it has committed since or still has followers much
+        # later.
         due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
         if reported_ns < due_ns + ELECTION_NS and all(advance.after_ns < due_ns for advance in advances):
             return None
@@ -224,13 +224,13 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
 
 
 def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidence) -> bool:
-    """Return whether a member that does not report that it leads may do so, as others reported at `reported_ns`."""
+    """Return whether a leader that followers reported at `reported_ns` is plausible without a claim of its own."""
     if leader not in evidence.voters:
         return False
 
     observer = evidence.observers.get(leader) or silent_servers(evidence).get(leader)
     if observer is None or (observer.is_excused and leader not in evidence.valid_observers):
-        # A follower can go on naming a dead leader for ever.
+        # A follower may keep reporting a dead leader indefinitely.
         return evidence.has_peer_reports or not have_commits_ended(evidence)
     if leader in evidence.valid_observers:
         has_denied = observer.report.has_role(Role.FOLLOWER) and _term(observer) >= (term or 0)
@@ -239,19 +239,19 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
         return False
 
     if not evidence.has_peer_reports:
-        # An election that it has won since its last report counts like a commit.
+        # Like a commit, an election won since the leader's last report shows that it is alive.
         terms = filter(None, (other.report.term for other in evidence.valid_observers.values()))
         elected_ns = max((fact.at_ns for fact in terms if _term(observer) < fact.value == term), default=0)
         has_committed = has_committed_since(evidence, _status_missing_ns(observer)) and not is_commit_overdue(evidence)
         return has_committed or evidence.now_ns - elected_ns <= evidence.cut_off_ns
 
-    # If the member stopped together with its server, the others notice that soon.
+    # If the member stopped along with its server, its peers notice within the contact timeout.
     has_ended = observer.is_refused or observer.report.stopped is not None
     return not has_ended or reported_ns > (observer.traffic.last_ns or 0) + evidence.capabilities.contact_timeout_ns
 
 
 def _status_missing_ns(observer: ObserverState) -> int:
-    """Return since when a member has not reported, whatever else its server still sends."""
+    """Return the time at which a member's statuses stopped, ignoring other messages from its server."""
     last_ns = observer.freshness.last_status_ns
     if last_ns is None:
         return observer.gone_ns
@@ -259,7 +259,7 @@ def _status_missing_ns(observer: ObserverState) -> int:
 
 
 def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
-    """Return whether a member has led this term, and has had no leader since. Its followers learn that later."""
+    """Return whether the leader of `term` has stepped down, which its followers may not have noticed yet."""
     last = evidence.last_leadership
     role = evidence.valid_observers[leader].report.role
     if last is None or role is None or (last.leader, last.term) != (leader, term):
@@ -268,14 +268,14 @@ def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
 
 
 def settled_since_ns(report: MemberReport) -> EpochNs:
-    """Return since when a member has had both its role and its term. The report must have at least one of them."""
+    """Return the time of the member's last role or term change. The report must contain a role or a term."""
     return max(fact.at_ns for fact in (report.role, report.term) if fact is not None)
 
 
 def is_steady_follower(observer: ObserverState, timeout_ns: int = NS) -> bool:
-    """Return whether the member has been a follower in one term for at least `timeout_ns`, an election timeout.
+    """Return whether the member has been a follower in the same term for an election timeout (`timeout_ns`).
 
-    The observer must have reported a role or a term, as all in `Evidence.valid_observers` have.
+    The observer must have reported a role or a term, which is true of all `Evidence.valid_observers`.
     """
     report = observer.report
     return report.has_role(Role.FOLLOWER) and report.reported_ns - settled_since_ns(report) >= timeout_ns

@@ -1,4 +1,4 @@
-"""What the present reports show about one member, fact by fact. `reachability_cases.py` draws the conclusions."""
+"""Per-member predicates and timestamps that `reachability_cases.py` uses to determine reachability."""
 
 import math
 from collections.abc import Mapping
@@ -20,38 +20,35 @@ from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_protocol.timestamps import NS, EpochNs
 
 _PEERS_REPORT_NS: Final = 8 * NS
-"""Peers report their contact with a member within this time.
-
-We chose it because counting etcd's links takes 6 to 8 s.
-"""
+"""Maximum delay before peers report their contact with a member. Counting etcd's links takes 6 to 8 s."""
 _CONTACT_AGE_NS: Final = 2 * NS
-"""A contact can be this old when it is reported. We chose the period in which metrics are read."""
+"""Maximum age of contact data when it is reported: one metrics polling interval."""
 _REPLACED_WITHIN: Final = 3
-"""After so many overdue statuses of a leader, its successor is known. A later election has another cause."""
+"""Number of missed leader statuses within which a failover is expected. Later elections are treated as unrelated."""
 _NO_REPORT: Final = MemberReport()
 
 
 class MemberFacts:
-    """What is known about one member at one time.
+    """Inputs to the reachability decision for one member.
 
     Args:
         node: A key of `evidence.state.members`.
         evidence: The valid reports.
         leadership: The result of `find_leadership`.
-        silent: The member's entry in `silent_servers`, if it has one.
+        silent: The member's entry in `silent_servers`, if any.
 
     Attributes:
-        observer: The member's own server, if the monitor knows it.
+        observer: The member's own server, if known.
         valid_observer: `observer` if its report is current, otherwise None.
-        report: The last report of `observer`, however old; an empty one if there is none.
-        status: Its current status, if any.
-        role: The role in its current report.
-        last_activity_ns: When the monitor last had a sign of it; None if it never did.
-        reporter: The peer whose report shows whether the member responds; "" for none.
-        contact: What the reporter says about the member.
-        is_lost_by_reporter: The reporter gets no responses from the member.
-        before: The last verdict on the member.
-        is_on_its_own: It has sent a status, and no server reports on its peers.
+        report: The observer's last report regardless of age, or an empty report.
+        status: The member's current status, if any.
+        role: The role in the member's current report.
+        last_activity_ns: The time of the member's last observed activity, if any.
+        reporter: The peer whose report determines the member's reachability, or "".
+        contact: The reporter's contact with the member.
+        is_lost_by_reporter: Whether the member has stopped responding to the reporter.
+        before: The member's health from the previous evaluation.
+        is_on_its_own: Whether the member's own statuses are the only evidence, because there are no peer reports.
     """
 
     def __init__(self, node: str, evidence: Evidence, leadership: Leadership, silent: ObserverState | None) -> None:
@@ -81,7 +78,10 @@ class MemberFacts:
 
     @property
     def earliest_loss_ns(self) -> int:
-        """A loss is dated at most one report before the member last counted as reachable, and after its addition."""
+        """Lower bound on the member's failure time.
+
+        This is one peer report before it was last considered reachable, but never before it was added.
+        """
         evidence = self.evidence
         reachable_ns = _reachable_until_ns(self.node, evidence) - evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
         additions = (change for change in evidence.state.changes if (change.kind, change.node) == ("added", self.node))
@@ -89,12 +89,12 @@ class MemberFacts:
 
     @property
     def seems_to_hang(self) -> bool:
-        """It measures its links, and has them all. If it takes no part, it hangs, mostly on its disk."""
+        """Whether link metrics show no partition, so a non-participating member must be hung (usually on disk I/O)."""
         return self.evidence.capabilities.reports_measurements and not self.evidence.is_cut_off(self.node)
 
     @property
     def silence(self) -> Silence | None:
-        """How its server fails, if the member is not responding to the monitor and no peer can say more."""
+        """Failure details if the member is unresponsive and no peer reports are available, otherwise None."""
         if (server := self.silent) is None:
             return None
         error = server.error.value if server.error and server.answers_without_status else ""
@@ -102,7 +102,7 @@ class MemberFacts:
 
     @property
     def failure(self) -> Observation | None:
-        """The failed connection to its server, or the error in place of its status; None if there is only silence."""
+        """The connection failure or the error received instead of a status, or None if there is neither."""
         server = self.silent or self.observer
         if server is None:
             return None
@@ -112,36 +112,39 @@ class MemberFacts:
 
     @property
     def silent_since_ns(self) -> int | None:
-        """When the last sign of a silent member arrived, or else when its connection failed."""
+        """Time of an unresponsive member's last activity, falling back to the time its connection failed."""
         if self.silent is None:
             return None
         return self.silent.last_activity_ns or self.silent.gone_ns
 
-    # The leader
+    # Leader
 
     @property
     def is_unanswered_leader(self) -> bool:
-        """It leads, and a majority follows, but their responses do not arrive."""
+        """Whether the member is the leader of a majority, but receives no responses."""
         return self.is_leader and self.leadership.gets_no_responses
 
     @property
     def has_several_followers(self) -> bool:
-        """At least two members report that they follow. With only one, either end of the link can be at fault."""
+        """Whether at least two members report as followers. With only one, either end of the link may be at fault."""
         return sum(observer.report.has_role(Role.FOLLOWER) for observer in self.evidence.valid_observers.values()) >= 2
 
     @property
     def last_write_ns(self) -> int | None:
-        """When the last write of the cluster was seen; None if there was none."""
+        """Time of the cluster's last observed write, if any."""
         return max((advance.at_ns for advance in self.evidence.state.writes.advances), default=None)
 
     @property
     def in_term(self) -> str:
-        """The leader's term for the end of a sentence, such as ` in term 7`; "" if it is unknown."""
+        """Message suffix with the leader's term, such as ` in term 7`, or "" if unknown."""
         return "" if self.leadership.term is None else f" in term {self.leadership.term}"
 
     @cached_property
     def later_leader_ns(self) -> float:
-        """Since when a term after its own has a leader, by that leader's report or commits; infinity if none has."""
+        """Time at which a leader emerged in a term later than the member's, or infinity if none has.
+
+        Based on that leader's report, or on commits in the later term.
+        """
         evidence = self.evidence
         own_term = self.report.term
         term = 0 if own_term is None else own_term.value
@@ -151,24 +154,24 @@ class MemberFacts:
         if own_term is None:
             return math.inf
 
-        # Terms begin again in a cluster that came back empty. So only later commits count, in a term that lasts.
+        # Terms restart when a cluster is wiped, so only count later commits in a term that is still being reported.
         terms = {observer.report.present_term for observer in evidence.valid_observers.values()}
         commits = (
             advance for advance in evidence.state.writes.advances if 0 < term < advance.term and advance.term in terms
         )
         return min((advance.at_ns for advance in commits if advance.at_ns >= own_term.at_ns), default=math.inf)
 
-    # It campaigns in vain
+    # Isolated candidates
 
     @property
     def is_isolated_candidate(self) -> bool:
-        """It has stayed a candidate while a majority had a leader."""
+        """Whether the member has remained a candidate while a majority had a leader."""
         if self.valid_observer is None or self.role is not Role.CANDIDATE:
             return False
 
         reported_ns = self.report.reported_ns
         has_lasted = reported_ns - _role_since_ns(self.report) >= self.evidence.capabilities.contact_timeout_ns
-        # etcd counts all messages, also the requests for votes of a member that receives nothing.
+        # etcd counts all messages as contact, including vote requests from a member that cannot receive anything.
         is_in_contact = self.contact is not None and self.contact.is_lost is False
         is_responding = is_in_contact and not self.valid_observer.capabilities.is_own_process
         is_left_out = self._are_others_led(reported_ns) or _has_missed_commits(self.valid_observer, self.evidence)
@@ -176,19 +179,19 @@ class MemberFacts:
 
     @property
     def isolated_since_ns(self) -> int:
-        """When it became a candidate, or its reporter lost it."""
+        """Time at which the member became a candidate or lost contact with its reporter, whichever came first."""
         since_ns = _role_since_ns(self.report)
         if self.is_lost_by_reporter:
             since_ns = min(since_ns, self.contact_lost_ns)
 
         outage = self.evidence.last_outage
         if outage is not None and outage.is_proved:
-            # While nobody could write, its role said nothing about this member.
+            # Being a candidate during a cluster-wide outage does not imply isolation.
             return max(since_ns, outage.lasted_until_ns - _PEERS_REPORT_NS)
         return since_ns
 
     def _are_others_led(self, reported_ns: int) -> bool:
-        """Return whether a majority ended its election so long before a report that the member took no part in it."""
+        """Return whether a majority of voters, excluding this member, settled on a leader well before `reported_ns`."""
         evidence = self.evidence
         others = (evidence.voters & evidence.valid_observers.keys()) - {self.node}
         reports = (evidence.valid_observers[other].report for other in others if not evidence.has_no_leader(other))
@@ -197,7 +200,7 @@ class MemberFacts:
 
     @property
     def reaches_no_peer(self) -> bool:
-        """It has no leader, and its own links or requests show that it is cut off."""
+        """Whether the member has no leader and its own link or RPC data shows that it is partitioned."""
         evidence = self.evidence
         if not self.has_no_leader:
             return False
@@ -205,35 +208,38 @@ class MemberFacts:
             return evidence.is_cut_off(self.node)
         return {contact.is_lost for contact in evidence.contacts(self.node).values()} == {True}
 
-    # What its reporter says
+    # Peer reports
 
     @property
     def contact_lost_ns(self) -> int:
-        """Since when the reporter has missed its responses; 0 without a reporter."""
+        """Time at which the member stopped responding to the reporting peer, or 0 if there is no peer report."""
         return 0 if self.contact is None else self.contact.observation.received_ns - self.contact.silent_ns
 
     @property
     def is_lost_by_all(self) -> bool:
-        """It responds neither to its reporter nor to the monitor."""
+        """Whether the member responds to neither the reporting peer nor the monitor."""
         return self.is_lost_by_reporter and self.valid_observer is None
 
     @property
     def last_seen_ns(self) -> int:
-        """When the monitor or the reporter last had a sign of it. A new leader only knows about its own term."""
+        """Time at which the monitor or the reporting peer last heard from the member.
+
+        The peer's report is not enough on its own, because a new leader only has data from its own term.
+        """
         if self.contact is None or not self.last_activity_ns:
             return self.contact_lost_ns
         return min(self.contact_lost_ns, max(self.last_activity_ns, self.contact.contact_ns or 0))
 
     @property
     def has_gateway_gone_first(self) -> bool:
-        """The monitor lost its gateway long before the reporter missed it, so nobody saw when the member failed."""
+        """Whether the member's gateway was lost long before peer contact, so the member's failure time is unknown."""
         if self.observer is None or self.observer.capabilities.is_own_process:
             return False
         return self.contact_lost_ns - self.last_seen_ns > _REPLACED_WITHIN * self.observer.valid_ns
 
     @property
     def has_run_without_contact(self) -> bool:
-        """It has kept reporting while its reporter missed it, and for longer than slowness explains."""
+        """Whether the member has kept reporting without peer contact for longer than a slow link could explain."""
         evidence = self.evidence
         contact = self.contact
         observer = self.valid_observer
@@ -241,14 +247,17 @@ class MemberFacts:
             return False
 
         has_run = self.report.reported_ns > self.contact_lost_ns + evidence.capabilities.contact_timeout_ns
-        # After a pause or a partition, its own good news can come before the leader's report that it responds again.
+        # After a pause or partition, the member may report its recovery before the leader confirms it.
         follows_ns = _role_since_ns(self.report) if self.role is Role.FOLLOWER else 0
         is_back = contact.observation.received_ns < max(observer.freshness.steady_ns or 0, follows_ns) + NS
         return has_run and contact.silent_ns >= evidence.cut_off_ns and not is_back
 
     @property
     def responds_to_reporter(self) -> bool:
-        """It has lately responded to its reporter, also since the monitor lost it, and is likely to go on."""
+        """Whether the member has recently responded to the reporting peer and appears stable.
+
+        If the monitor has lost contact with the member, only later responses count.
+        """
         evidence = self.evidence
         if self.contact is None:
             return False
@@ -266,14 +275,14 @@ class MemberFacts:
 
     def _has_joined(self, responded_ns: int) -> bool:
         """Return whether the member has a leader, or has evidently found one by `responded_ns`."""
-        # A node knows no leader when it starts, and its next status comes seconds after it has found one.
+        # A node starts without a leader, and may find one several seconds before its next status.
         has_responded_since = self.status is not None and responded_ns > self.status.at_ns
         has_found_leader = has_responded_since and self.role is Role.FOLLOWER
         return has_found_leader or not self.has_no_leader
 
     @property
     def _is_steady_process(self) -> bool:
-        """False if its messages can be its last ones, or those of a process that ends again at once."""
+        """Whether the member's process appears stable, rather than just stopped or crash-looping."""
         if self.status is not None:
             return bool(self.status.has_leader) and self.status.term == self.leadership.term
         lacks_link = bool(self.evidence.missing_links(self.reporter))
@@ -284,14 +293,17 @@ class MemberFacts:
 
     @property
     def is_reporter_leader(self) -> bool:
-        """The reporter is the leader, so a member that responds to it follows."""
+        """Whether the reporting peer is the leader, which implies that a responding member is a follower."""
         return self.reporter == self.leadership.leader
 
-    # What its own statuses show, if no server reports on its peers
+    # The member's own statuses, used when there are no peer reports
 
     @cached_property
     def do_statuses_decide(self) -> bool:
-        """Its statuses can show that it is left out. A process that has just started or continued needs a moment."""
+        """Whether the member's own statuses can be used to detect a partition.
+
+        A process that has just started or resumed gets a grace period.
+        """
         if self.valid_observer is None or not self.is_on_its_own or self.evidence.is_joining(self.node):
             return False
         settled_ns = self.report.statuses[-1].at_ns - self.evidence.cut_off_ns
@@ -300,19 +312,19 @@ class MemberFacts:
 
     @property
     def is_in_old_term(self) -> bool:
-        """It made its last status after a later term had a leader."""
+        """Whether the member still reported its old term after a leader was elected in a later term."""
         last = self.report.statuses[-1]
         return last.after_ns > self.later_leader_ns + NS and last.term == self.report.present_term
 
     @property
     def leaderless_since_ns(self) -> int:
-        """Since when each of its statuses has denied a leader; 0 if the last one does not."""
+        """Start of the member's current streak of leaderless statuses, or 0 if there is no such streak."""
         leaderless = takewhile(lambda status: status.has_leader is False, reversed(self.report.statuses))
         return min((status.at_ns for status in leaderless), default=0)
 
     @property
     def denies_leader(self) -> bool:
-        """Its statuses have had no leader for an election timeout, while a majority had one."""
+        """Whether the member has reported no leader for an election timeout while a majority had one."""
         if not (self.has_no_leader and self.leaderless_since_ns):
             return False
         reported_ns = self.report.statuses[-1].after_ns
@@ -321,14 +333,14 @@ class MemberFacts:
 
     @property
     def stuck_statuses(self) -> list[MemberStatus]:
-        """Its last statuses that have the same commit index, newest first."""
+        """The member's most recent statuses with an unchanged commit index, newest first."""
         return unchanged_statuses(self.report.statuses, "commit_index")
 
     @property
     def misses_commits(self) -> bool:
-        """Its commit index has stood still, although the others had committed more seconds before."""
+        """Whether the member's commit index is stalled behind entries that other members committed seconds ago."""
         last = self.report.statuses[-1]
-        # Some servers pass on a commit only with the next entry.
+        # Some servers propagate a commit only with the next entry.
         due = (last.commit_index or math.inf) + 1
         advances = self.evidence.state.writes.advances
         is_behind = any(advance.progress > due and advance.at_ns < last.after_ns - 2 * NS for advance in advances)
@@ -336,7 +348,7 @@ class MemberFacts:
 
     @property
     def agrees_with_leader(self) -> bool:
-        """It is in the term of the leader, and names no other one, as far as each is known."""
+        """Whether the member's term and leader match the cluster's, ignoring unknown values."""
         if not self.leadership.exists or self.has_no_leader:
             return False
         own_leader = None if self.status is None else self.status.leader
@@ -344,61 +356,61 @@ class MemberFacts:
         terms = {self.report.present_term, self.leadership.term} - {None}
         return len(terms) <= 1 and len(leaders) <= 1
 
-    # What it says about its role
+    # Reported role
 
     @property
     def is_majority_stopped(self) -> bool:
-        """So many gateways report a stopped node that nobody can follow a leader."""
+        """Whether gateways report so many stopped nodes that no quorum is possible."""
         return self.evidence.lacks_quorum_without(len(stopped_voters(self.evidence)))
 
     @property
     def has_missed_election(self) -> bool:
-        """It was running, and reported after the leader of a later term did. So its report is not merely older."""
+        """Whether the member was running and still reporting its old term after a newer leader had reported."""
         reported_ns = self.report.reported_ns
         return reported_ns > self.later_leader_ns + NS and self.evidence.is_running(self.node, reported_ns - NS // 2)
 
     @property
     def is_following(self) -> bool:
-        """It follows the leader, and no report could show that the leader misses its responses."""
+        """Whether the member follows the leader, in cases where no confirmation from the leader is expected."""
         evidence = self.evidence
         leadership = self.leadership
         status = self.status
         if evidence.capabilities.is_own_process:
-            # Its connections to the leader carry messages both ways or not at all.
+            # The member's connections to the leader work in both directions or not at all.
             return status is not None and (status.leader, status.term) == (leadership.leader, leadership.term)
 
-        # A follower that still gets heartbeats may be unable to send. Only the leader knows, if it reports that.
+        # A follower may receive heartbeats but be unable to respond. Only the leader's peer report can reveal this.
         leader = evidence.valid_observers.get(leadership.leader or "")
         is_unchecked = leader is not None and _reports_no_contacts(leader, evidence)
         return is_unchecked and self.agrees_with_leader and not self._is_vote_in_doubt
 
     @property
     def _is_vote_in_doubt(self) -> bool:
-        """If members with an unknown role are needed for a quorum, only commits show that they take part."""
+        """Whether the member has an unrecognized role, is needed for a quorum, and no commit confirms that it votes."""
         unknown = self.evidence.with_other_role
         is_needed = self.node in unknown and self.evidence.lacks_quorum_without(len(unknown))
         return is_needed and is_commit_overdue(self.evidence)
 
     @property
     def has_nobody_to_follow(self) -> bool:
-        """There is no leader, or it gets nobody's responses, which is not this member's fault."""
+        """Whether the cluster has no leader or the leader gets no responses, so this member is not at fault."""
         return self.leadership.exists is False or self.leadership.gets_no_responses
 
-    # If nobody reports on it
+    # Members without any report
 
     @property
     def has_never_started(self) -> bool:
-        """The member list says that it has never run, and some member is reporting."""
+        """Whether the member is listed as never started, while at least one member is reporting."""
         return not self.evidence.state.members[self.node].is_started and bool(self.evidence.valid_observers)
 
     @property
     def joined_ns(self) -> int:
-        """Since when it is a member."""
+        """Time at which the member joined the cluster."""
         return member_since_ns(self.evidence.state, self.node)
 
     @property
     def missing_link_report(self) -> Observation | None:
-        """The metrics of a peer, if each member with metrics lacks a link for this watched member; otherwise None."""
+        """A peer's metrics report if all measured peers lack a link to this monitored member, otherwise None."""
         if self.observer is None:
             return None
         reporter = _find_link_reporter(self.evidence)
@@ -406,19 +418,19 @@ class MemberFacts:
 
     @property
     def is_refusing(self) -> bool:
-        """Nothing listens at the address of its server."""
+        """Whether the member's server is refusing connections."""
         return self.observer is not None and self.observer.is_refused
 
     @property
     def has_process_ended(self) -> bool:
-        """Its own process refuses connections, and no peer could contradict that."""
+        """Whether the member's own process refuses connections, and no peer report could show it to be running."""
         evidence = self.evidence
         observer = self.observer
         if observer is None or not (observer.is_refused and observer.capabilities.is_own_process):
-            return False  # a gateway can be down without its node
+            return False  # a gateway can be down while its node is up
         since_ns = observer.connection.since_ns or 0
         if self.joined_ns > since_ns + NS:
-            return False  # it was added again since
+            return False  # the member has since been re-added
 
         could_peers_tell = self.leadership.exists and evidence.measured
         is_likely = not (could_peers_tell or observer.is_tunnel_in_doubt) and bool(evidence.valid_observers)
@@ -427,7 +439,7 @@ class MemberFacts:
 
     @cached_property
     def is_replaced_leader(self) -> bool:
-        """It led, and the monitor and its followers lost it together."""
+        """Whether the member is a former leader that the monitor and its followers lost at the same time."""
         observer = self.observer
         if observer is None or not (self.evidence.has_peer_reports and self.report.has_role(Role.LEADER)):
             return False
@@ -438,7 +450,10 @@ class MemberFacts:
 
     @property
     def _have_others_moved_on(self) -> bool:
-        """Another member is in a later term. A candidate can be the one that is cut off, unless this process ended."""
+        """Whether another member is in a later term.
+
+        Candidates may be partitioned themselves, so they count only if this member's process has exited.
+        """
         evidence = self.evidence
         has_ended = self.is_refusing and evidence.capabilities.is_own_process
         own_term = self.report.present_term or 0
@@ -448,7 +463,7 @@ class MemberFacts:
 
     @property
     def _has_outlived_server(self) -> bool:
-        """Commits that needed it were seen after its next message was due."""
+        """Whether commits that required this member were observed after its server went silent."""
         evidence = self.evidence
         term = self.report.present_term
         due_ns = (self.last_activity_ns or 0) + evidence.capabilities.status_period_ns
@@ -462,7 +477,7 @@ def _role_since_ns(report: MemberReport) -> int:
 
 
 def _reachable_until_ns(node: str, evidence: Evidence) -> int:
-    """Return when the member last counted as reachable; 0 if it never did."""
+    """Return the last time at which the member was considered reachable, or 0 if it never was."""
     until_ns = evidence.now_ns
     for span in reversed(evidence.state.role_spans.get(node, ())):
         if span.reachability is Reachability.REACHABLE:
@@ -472,7 +487,7 @@ def _reachable_until_ns(node: str, evidence: Evidence) -> int:
 
 
 def _has_missed_commits(observer: ObserverState, evidence: Evidence) -> bool:
-    """Return whether the others have lately committed writes while this member stayed a candidate, and got none.
+    """Return whether the member remained a candidate with a stalled commit index while the others committed.
 
     Without PreVote, a member that receives nothing deposes each leader before a report can show that leader.
     """
@@ -490,7 +505,7 @@ def _has_missed_commits(observer: ObserverState, evidence: Evidence) -> bool:
 
 
 def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
-    """Return whether a leader never says which peers respond."""
+    """Return whether a leader provides no usable data on its peers' reachability."""
     if leader.report.contacts is None or leader.report.role is None:
         return True
     if any(contact.is_latency_only for contact in leader.report.contacts.value.values()):
@@ -501,13 +516,13 @@ def _reports_no_contacts(leader: ObserverState, evidence: Evidence) -> bool:
 
 
 def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
-    """Return whether the latest write proves that at least one of the lost voters is back.
+    """Return whether the latest write implies that at least one lost voter has recovered.
 
-    The write must have been seen after all times in `lost`. It is proof if the remaining voters are too few
-    for a quorum, or if they are all followers in the write's term, so that a lost voter must be the leader.
+    The write must be later than all times in `lost`. In addition, either the remaining voters cannot form a quorum, or
+    they are all followers in the write's term, so a lost voter must be the leader.
 
     Args:
-        lost: By member id, when the member was last shown to be lost.
+        lost: The time at which each member was last confirmed as lost, by member ID.
         evidence: The valid reports.
     """
     voters = evidence.voters & lost.keys()
@@ -522,7 +537,7 @@ def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
 
 
 def refusing_majority(evidence: Evidence) -> list[str]:
-    """Return the sorted node IDs of voters whose refused connections prove that the quorum is lost.
+    """Return the sorted node IDs of voters whose refused connections show that the quorum is lost.
 
     Returns:
         All voters, if all refuse connections. Otherwise the refusing voters that their peers have also
@@ -541,7 +556,7 @@ def refusing_majority(evidence: Evidence) -> list[str]:
 
     lost_voters = []
     for node, observer in refusing_voters.items():
-        # If its peers still reached it afterwards, it refuses only the monitor.
+        # If peers could still reach the member afterwards, it is only refusing the monitor.
         due_ns = (observer.traffic.last_ns or 0) + evidence.paced(_PEERS_REPORT_NS)
         is_lost_by_peers = 0 < _reachable_until_ns(node, evidence) <= due_ns
         if is_lost_by_peers and not has_slept(evidence.state, observer.connection.since_ns or 0):
@@ -550,7 +565,7 @@ def refusing_majority(evidence: Evidence) -> list[str]:
 
 
 def _find_link_reporter(evidence: Evidence) -> str | None:
-    """Return a member with metrics, if each of those lacks as many links as there are members without metrics."""
+    """Return a measured member's ID if each one is missing enough links to account for all unmeasured members."""
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())
     if measured and all(evidence.missing_links(node) >= absent for node in measured):

@@ -1,4 +1,7 @@
-"""Who is a member? The lists of the members can differ, and one of them alone never drops a majority."""
+"""Track cluster membership by reconciling the members' lists.
+
+The lists may disagree, and a single list is never enough to remove a majority immediately.
+"""
 
 from collections.abc import Mapping
 from typing import Final, NamedTuple
@@ -18,20 +21,20 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 KEPT_CHANGES_NS: Final = 600 * NS
-"""A change, or a member dropped without a quorum, is kept this long. We chose it to leave time to notice both."""
-_MAX_CHANGES: Final = 200  # our choice, to limit the size of the state
+"""Retention time for member changes and for members dropped without a quorum, long enough for users to notice."""
+_MAX_CHANGES: Final = 200  # arbitrary limit on the state's size
 _CHANGES: Final = ("added", "removed")
 
 Members = Mapping[str, ListedMember]
 
 
 def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
-    """Return the state with `change` appended to `changes`, of which the last 200 are kept. `members` is unchanged."""
+    """Append `change` to `state.changes`, keeping the last 200 entries. `members` is not updated."""
     return replace(state, changes=(*state.changes[1 - _MAX_CHANGES :], change))
 
 
 def forget_old_changes(state: ClusterState) -> ClusterState:
-    """Return the state without the `changes` that are older than `KEPT_CHANGES_NS`.
+    """Expire member changes older than `KEPT_CHANGES_NS`.
 
     A "dropped" change is kept for as long as its node is in `state.members`.
     """
@@ -44,12 +47,12 @@ def forget_old_changes(state: ClusterState) -> ClusterState:
 
 
 def after_peer_change(state: ClusterState, change: PeerChange, observation: Observation) -> ClusterState:
-    """Return the state with a member added or removed, and with the change recorded in `changes`.
+    """Apply a pushed membership change to the member list, and record it in `changes`.
 
     Args:
         state: Returned unchanged if it already reflects the change, has no members yet, or would exceed `MAX_MEMBERS`.
         change: The membership change that a server pushed.
-        observation: The message, which gives the change its time.
+        observation: The message, whose arrival time is used as the time of the change.
     """
     kind = change.event_type.lower()
     node = change.peer_id
@@ -71,9 +74,9 @@ def after_member_list(
 ) -> tuple[ClusterState, list[PeerChange]]:
     """Update the known members from the member list of one observer.
 
-    The leader's list replaces the known members. From others only a difference to their own last list counts, because
-    they may lag behind. A change also needs a difference in the observer's own list: a new leader that never knew a
-    member, because only its predecessor applied the change, has not removed it (wire.md §4).
+    The leader's list replaces the known members. Other members may lag behind, so only changes from their own previous
+    list are applied. A change is reported only if the observer's own list changed: a new leader may omit a member just
+    because only its predecessor applied the addition (wire.md §4).
 
     Args:
         state: The state with the members known so far.
@@ -81,13 +84,13 @@ def after_member_list(
         after: The observer with its new list.
 
     Returns:
-        The new state, and the changes that no push has reported.
+        The new state and any changes that the server has not already pushed.
     """
     new_list = _listed(after)
     old_list = _listed(before) if before.node == after.node else None
     if new_list is None:
         return state, []
-    # The usual case. A member without an id also takes details from its role.
+    # Fast path. Members without a `member_id` cannot use it, because their learner flag depends on their role.
     if new_list == state.members and not state.changes and all(member.member_id for member in new_list.values()):
         return state, []
 
@@ -121,7 +124,7 @@ def after_member_list(
 
 
 class _Lists(NamedTuple):
-    """The last two member lists of an observer. `earlier` is None if there is only one."""
+    """An observer's current and previous member lists. `earlier` is None for the first list."""
 
     observer: ObserverState
     present: Members
@@ -130,7 +133,7 @@ class _Lists(NamedTuple):
 
 
 def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]]:
-    """Return the members that a list adds to the known ones, and those that it leaves out."""
+    """Compare an observer's list with the known members, and return the added and the missing node IDs."""
     known_nodes = state.members.keys()
     listed_nodes = lists.present.keys()
     earlier = lists.earlier
@@ -145,7 +148,7 @@ def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]
         missing = set()
 
     if earlier is None and state.is_removed(lists.observer) and not lists.is_leader:
-        # A removed node gets no more entries, so its first list can still have itself, and others that have left.
+        # A removed node receives no more entries, so its first list may still include itself and other former members.
         added = added.intersection(state.last_known_members)
 
     # Another member may have applied a change a moment earlier.
@@ -161,7 +164,7 @@ def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]
 def _confirm_removals(
     state: ClusterState, lists: _Lists, added: set[str], missing: set[str]
 ) -> tuple[ClusterState, set[str]]:
-    """Return the state with its marks of dropped members, and which of the missing members count as removed."""
+    """Update the state's "dropped" markers, and return it with the missing members that count as removed."""
     if lists.is_leader:
         changes = tuple(
             change for change in state.changes if change.kind != "dropped" or change.node not in lists.present
@@ -176,7 +179,7 @@ def _confirm_removals(
 
 
 def _seen_changes(lists: _Lists, added: set[str], removed: set[str]) -> list[PeerChange]:
-    """Return the changes that the observer's own lists show. The rest only corrects what the monitor knew."""
+    """Return the changes visible in the observer's own lists. Other differences are applied silently as corrections."""
     earlier = lists.earlier
     present = lists.present
     if earlier is None:
@@ -198,7 +201,7 @@ def _listed(observer: ObserverState) -> Members | None:
 
 
 def _renamed(listed: Members, state: ClusterState) -> Members:
-    """Return a list with the present names, which its server may not know yet."""
+    """Re-key a member list by the members' current names, which the reporting server may not know yet."""
     names = {member.member_id: node for node, member in state.members.items() if member.member_id}
     return {names.get(member.member_id, node): member for node, member in listed.items()}
 
@@ -214,7 +217,7 @@ def _with_members(state: ClusterState, members: Members) -> ClusterState:
 
 
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
-    """Take new names, addresses and roles from a list. An etcd member gets its name when it first starts."""
+    """Update member names, addresses and roles from a list. An etcd member has no name until it first starts."""
     by_member_id = {member.member_id: member for member in listed.values() if member.member_id}
     members = {}
     changes = state.changes
@@ -244,12 +247,12 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
 
 
 def _updated_member(old: ListedMember, new: ListedMember, *, is_current: bool) -> ListedMember:
-    """Merge two entries about one member. The one in which it has started wins; in a tie, `new` if it `is_current`."""
+    """Merge two entries for the same member, preferring the started entry, and then `new` if `is_current` is set."""
     is_newer = is_current if new.is_started == old.is_started else new.is_started
     if not is_newer:
         return replace(old, address=old.address or new.address)
 
-    # A voter never becomes a learner again, so such a list is from before its promotion.
+    # Voters are never demoted, so a list that shows a voter as a learner predates its promotion.
     is_voter = old.is_learner is False and old.member_id and old.member_id == new.member_id
     is_learner = old.is_learner if new.is_learner is None or is_voter else new.is_learner
     return replace(new, address=new.address or old.address, is_learner=is_learner)
@@ -262,7 +265,7 @@ def _with_name(incident: Incident, old: str, new: str) -> Incident:
 
 
 def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:
-    """Return whether members that a list leaves out still have a leader among them: there are two clusters."""
+    """Return whether the members missing from a list have their own leader, meaning that the cluster has split."""
     for observer in state.observers.values():
         if observer.node not in removed or observer.freshness.is_stale or observer is lister:
             continue
@@ -274,7 +277,7 @@ def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverSta
 
 
 def _is_agreed(state: ClusterState, listed: Members) -> bool:
-    """Return whether a quorum of the known voters has this list."""
+    """Return whether a quorum of the known voters reports this member list."""
     voters = {node for node, member in state.members.items() if not member.is_learner}
     supporters = set()
     for observer in state.observers.values():
@@ -285,7 +288,7 @@ def _is_agreed(state: ClusterState, listed: Members) -> bool:
 
 
 def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]:
-    """Mark members as dropped. Returns the members that have been dropped for so long that they are removed."""
+    """Mark members as dropped, and return the new state and the members whose retention time has expired."""
     dropped_ns = {change.node: change.at_ns for change in state.changes if change.kind == "dropped"}
     for node in sorted(nodes - dropped_ns.keys()):
         state = with_change(state, MemberChange("dropped", node, state.now_ns, state.now_ns))

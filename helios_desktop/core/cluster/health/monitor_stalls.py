@@ -1,4 +1,7 @@
-"""Was the monitor itself late? Its ticks show that. A delay or a timeout that it measured then proves nothing."""
+"""Detect stalls and suspends of the monitor itself to avoid false timeouts.
+
+Late ticks reveal a stall. Delays and timeouts measured during a stall are unreliable.
+"""
 
 from typing import Final
 
@@ -8,15 +11,15 @@ from helios_desktop.core.cluster.state import MAX_SPANS, STALE_AFTER_NS, Cluster
 from helios_protocol.timestamps import NS, EpochNs
 
 _LATE_NS: Final = NS + NS // 8
-"""Ticks are a second apart. The rest is the shortest delay for which a member is blamed."""
+"""Tick interval that indicates a stall: the normal second, plus the smallest delay ever attributed to a member."""
 _ASLEEP_NS: Final = 3 * NS
-"""A status of etcd can arrive and expire between two ticks that are this far apart."""
+"""Tick interval that indicates a suspend. An etcd status can arrive and expire within such a gap."""
 _NAP_NS: Final = 30 * NS
-"""What was found before a longer sleep is no news. We chose three times the delay of timers under App Nap."""
+"""Longest suspend after which earlier findings still count as new: three times the timer delay under App Nap."""
 
 
 def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
-    """Return the state advanced to the next observation, with a record of any delay or sleep of the monitor itself.
+    """Advance the state's clock to the next observation, recording any stall or suspend of the monitor.
 
     Args:
         state: The state before the observation.
@@ -33,7 +36,7 @@ def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Cl
     if is_tick:
         return replace(state, last_sleep=NoDataSpan(tick_ns, now_ns)) if now_ns - tick_ns > _ASLEEP_NS else state
 
-    # After a sleep, a status can arrive before the tick that would have found the last status stale.
+    # After a suspend, a new status may arrive before any tick has marked the previous status as stale.
     spans = state.blind_spans
     is_blind = bool(spans) and spans[-1].until_ns is None
     if now_ns - last_ns > STALE_AFTER_NS and not is_blind:
@@ -42,7 +45,7 @@ def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Cl
 
 
 def lateness_doubt(state: ClusterState) -> str:
-    """Return a sentence that suspects the monitor's own machine if a tick was late in the last 3 s; otherwise ""."""
+    """Return a warning that the monitor may be overloaded if a tick was late in the last 3 s, or "" otherwise."""
     if state.now_ns - state.late_ns > _ASLEEP_NS:
         return ""
     return "The monitor itself is overloaded or was suspended, which may be the cause: check its machine."
@@ -57,17 +60,17 @@ def has_slept(state: ClusterState, since_ns: EpochNs) -> bool:
 
 
 def awake_since_ns(state: ClusterState) -> EpochNs:
-    """Return when the monitor's last sleep ended; the present if no tick has followed it yet."""
+    """Return the time at which the monitor last woke from sleep, or the current time if no tick has followed yet."""
     if state.last_tick is not None and state.now_ns - state.last_tick.received_ns > _ASLEEP_NS:
         return state.now_ns
     return 0 if state.last_sleep is None else state.last_sleep.until_ns or 0
 
 
 def fresh_since_ns(state: ClusterState) -> EpochNs:
-    """Return the time from which a finding or a status counts as new at the last tick.
+    """Return the cutoff time from which findings and statuses count as new.
 
-    This is the time of the last tick, or 0 before the first. If that tick ended a sleep of the monitor of up to 30 s,
-    the tick stands for the missed ticks, and the result is just after the start of the sleep.
+    This is normally the time of the last tick, or 0 before the first. If that tick followed a suspend of up to 30 s, it
+    also covers the missed ticks, so the cutoff is just after the suspend started.
     """
     tick_ns = state.last_tick.received_ns if state.last_tick else 0
     sleep = state.last_sleep

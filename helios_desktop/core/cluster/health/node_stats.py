@@ -1,4 +1,4 @@
-"""The last known figures of each member: indices, lag, latency and uptime."""
+"""Collect each node's latest indices, lag, latency and uptime."""
 
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
@@ -13,20 +13,20 @@ from helios_desktop.core.model.member_report import MemberReport
 from helios_protocol.messages import Stats
 
 SAME_PERIOD_NS: Final = 500_000_000
-"""Statuses that arrive this close together describe the same moment. We chose half a polling period."""
+"""Maximum interval between statuses that are treated as simultaneous: half a polling period."""
 _UPTIME_DUE_NS: Final = 20_000_000_000
-"""We allow two periods: a gateway sends the uptime every 10 s, and a new connection starts over."""
+"""Age at which an uptime report is overdue: two 10 s periods, since a reconnect restarts the gateway's timer."""
 
 
 def collect_nodes(
     evidence: Evidence, leader: str | None, members: Mapping[str, MemberHealth]
 ) -> Mapping[str, NodeState]:
-    """Return the figures of each member, by id. What did not change stays the same object.
+    """Return each member's statistics by ID, reusing unchanged objects.
 
     Args:
         evidence: The valid reports.
-        leader: The current leader. With None, lags and latencies are unknown.
-        members: The health of each member, by id. A lost member does not keep its last known lag.
+        leader: The current leader. If None, lags and latencies are unknown.
+        members: The health of each member, by ID. A lost member does not keep its last known lag.
     """
     state = evidence.state
     observers = observers_by_node(state.observers.values())
@@ -53,7 +53,7 @@ def collect_nodes(
 
 
 def _with_own_figures(node: NodeState, observer: ObserverState, roles: Sequence[RoleSpan]) -> NodeState:
-    """Add what the member has reported about itself."""
+    """Return `node` with the member's self-reported values filled in."""
     report = observer.report
     status = None if report.status is None else report.status.value
     uptime = None if _may_have_restarted(report, roles) else report.uptime
@@ -71,13 +71,16 @@ def _with_own_figures(node: NodeState, observer: ObserverState, roles: Sequence[
 
 
 def with_latest_stats(state: ClusterState) -> ClusterState:
-    """Return the state with the figures of all its reports. The fold leaves some of them for the next tick."""
+    """Return the state with up-to-date node statistics, including updates that the reducer defers to the next tick."""
     nodes = collect_nodes(Evidence(state), state.health.leader, state.health.members)
     return state if nodes is state.nodes else replace(state, nodes=nodes)
 
 
 def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
-    """Return whether the member was lost after its last uptime, or that is overdue and from an earlier connection."""
+    """Return whether the member may have restarted since its last uptime report.
+
+    This is the case if it has been lost since then, or the report is overdue and from an earlier connection.
+    """
     uptime = report.uptime
     status = report.status
     if uptime is None or status is None:
@@ -90,9 +93,9 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
 
 
 def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[int | None, int | None]:
-    """Return how many committed entries the member is missing, and when that was reported.
+    """Return the member's replication lag in committed entries, and the time of the underlying report.
 
-    The lag follows from the leader's match index, or from a status of the member that is not older than the leader's.
+    The lag is based on the leader's match index, or on the member's own status if that is as recent as the leader's.
     """
     leader_status = evidence.status(leader_report.node or "")
     own_status = evidence.status(node)
@@ -104,7 +107,7 @@ def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[in
         index = own_status.commit_index if own_status.applied_index is None else own_status.applied_index
         own_lag = None if index is None else max(0, leader_status.commit_index - index)
         is_recent = leader_status.at_ns - own_status.at_ns <= SAME_PERIOD_NS
-        # Having reached the index is proof, whereas a match index starts over with each leader.
+        # Trust a member that reports having caught up, because match indices are reset with each new leader.
         has_caught_up = own_lag == 0 and (is_recent or own_status.term == leader_status.term)
         is_only_evidence = own_lag is not None and is_recent and match_index is None
         if has_caught_up or is_only_evidence:
@@ -119,7 +122,7 @@ def _round_trips(node: str, leader_report: MemberReport) -> Stats | None:
     latency = leader_report.latency
     role = leader_report.role
     if latency is None or role is None or latency.at_ns < role.at_ns:
-        return None  # from before it became leader
+        return None  # the report predates this leadership
 
     peer_latency = (latency.value.peers or {}).get(node)
     if peer_latency is None:

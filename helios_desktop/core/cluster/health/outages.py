@@ -1,10 +1,11 @@
-"""For how long could the cluster not write? This is the only place that measures an outage.
+"""Track write outages. Single source of truth for their start, end and duration.
 
-`_Facts` names what is known. The main path is `update_outages`: an outage begins, is extended while reports show it,
-and ends with the next write. The exceptions of each step follow it. Afterwards, `restart_outages.py` adds what uptimes
-prove, and `unconfirmed_outages.py` removes the guesses that nothing supports.
+The entry point is `update_outages`: it opens an outage, extends it while reports confirm it, and closes it at the next
+write. `_Facts` holds its inputs, and the remaining sections handle each step's special cases. Later,
+`restart_outages.py` adds outages inferred from uptimes, and `unconfirmed_outages.py` retracts unsupported ones.
 
-Neither end is seen exactly: it began within `began_ns`, and ended between `lasted_until_ns` and `ended_ns`.
+Neither boundary is observed exactly: an outage starts within `began_ns`, and ends between `lasted_until_ns` and
+`ended_ns`.
 """
 
 from collections.abc import Sequence
@@ -39,23 +40,20 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _REGULAR_WRITES: Final = 3
-"""With so many writes in `MAX_GAP_NS`, their end means something.
-
-We chose it because an idle cluster has one or two.
-"""
+"""Minimum number of writes within `MAX_GAP_NS` for a cluster to count as active. Idle clusters have one or two."""
 _MAX_UNSEEN_NS: Final = 60 * NS
-"""We assume that the writes before and after an election do not measure it if they are further apart."""
+"""Maximum gap between the writes before and after an election for them to be used as its bounds (a heuristic)."""
 
 
 class _Facts:
-    """What is known about interruptions of writes at one time.
+    """Inputs to outage tracking for one evaluation.
 
     Attributes:
-        advances: The last writes that were seen, oldest first.
-        previous_end_ns: When the last outage ended; 0 if there was none, or it is open.
-        is_unproved: Writes look stopped from here, but members that the monitor does not see may have a quorum.
-        is_down: The members that report cannot write now, if only for an election.
-        new_term: The term of an election that has ended, and is in no outage yet; 0 if there is none.
+        advances: Recently observed writes, oldest first.
+        previous_end_ns: End time of the last outage, or 0 if there is none or it is ongoing.
+        is_unproved: Whether writes appear stopped, but unobserved members may still have a quorum.
+        is_down: Whether the reporting members currently cannot write, even if only because of an election.
+        new_term: Term of a completed election not yet covered by an outage, or 0.
     """
 
     def __init__(self, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool) -> None:
@@ -75,49 +73,49 @@ class _Facts:
 
     @property
     def is_in_verdict(self) -> bool:
-        """The user is told now that writes are stopped, or look so. A normal election is not called that."""
+        """Whether writes are being displayed as stopped or possibly stopped, which excludes normal elections."""
         return self.verdict.writes is Writes.STOPPED or self.verdict.is_blocked_here or self.verdict.is_probably_stopped
 
     @property
     def is_leaderless(self) -> bool:
-        """An election has just ended, or writes are down while a member reports that there is no leader."""
+        """Whether an election has just ended, or writes are down while a member reports having no leader."""
         observers = self.evidence.valid_observers
         lacks_leader = not self.leadership.exists and any(map(self.evidence.has_no_leader, observers))
         return bool(self.new_term) or (self.is_down and lacks_leader)
 
     @property
     def blind_until_ns(self) -> int:
-        """When the last time without any status ended; 0 if there was none, or it lasts."""
+        """End time of the last period without data, or 0 if there is none or it is ongoing."""
         return (self.state.blind_spans[-1].until_ns or 0) if self.state.blind_spans else 0
 
     @property
     def least_pause_ns(self) -> int:
-        """How long after the last write of a busy cluster a status must come to show a pause."""
+        """Minimum time after a busy cluster's last write for an unchanged status to indicate a pause."""
         return min(BUSY_GAP_NS, self.period_ns // 2)
 
     @property
     def old_advances(self) -> list[WriteProgress]:
-        """The writes before the election of `new_term`; all of them if there was none."""
+        """Writes from before the election in `new_term`, or all writes if there was no election."""
         if self.new_term > 0:
             return [advance for advance in self.advances if advance.term < self.new_term]
         return list(self.advances)
 
     @property
     def not_before_ns(self) -> int:
-        """The earliest start of a new outage: the last proof that writes worked, or of another outage; 0 for none."""
+        """Earliest possible start of a new outage: the last evidence of working writes or of a prior outage, or 0."""
         proofs_ns = []
         if self.old_advances:
             proofs_ns.append(self.old_advances[-1].after_ns)
         if self.state.outages:
             proofs_ns.append(self.state.outages[-1].lasted_until_ns)
-        # A majority still responds while writes are stalled, so that only dates the loss of the leader.
+        # A majority keeps responding during a write stall, so `led_ns` only bounds leaderless outages.
         if self.is_leaderless:
             proofs_ns.append(self.history.led_ns)
         return max(proofs_ns, default=0)
 
     @property
     def down_until_ns(self) -> int:
-        """Until when the statuses show that writes are down: the oldest of those that are needed to show it."""
+        """Time up to which writes are confirmed to be down, given by the oldest status needed to confirm it."""
         statuses = filter(None, map(self.evidence.status, self.verdict.blocked or self.evidence.valid_observers))
         until_ns = min((status.after_ns for status in statuses), default=0)
         return max(until_ns, self._leaderless_until_ns) if self.leadership.exists is False else until_ns
@@ -135,24 +133,24 @@ class _Facts:
 
     @property
     def has_leader_backlog(self) -> bool:
-        """The leader has many committed entries that wait to be applied."""
+        """Whether the leader has a backlog of committed but unapplied entries."""
         status = self.evidence.status(self.leadership.leader or "")
         return status is not None and status.unapplied >= MIN_BACKLOG
 
 
-# --- The main path ----------------------------------------------------------------------------------------------------
+# --- Main path --------------------------------------------------------------------------------------------------------
 
 
 def update_outages(
     evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool
 ) -> tuple[Outage, ...]:
-    """Begin, extend or end an outage, and return the new `ClusterState.outages`.
+    """Open, extend or close an outage, and return the new `ClusterState.outages`.
 
     Args:
         evidence: The valid reports, and the state with the outages so far.
         leadership: The result of `find_leadership`.
         verdict: The result of `evaluate_writes`.
-        is_elected: An election has just ended, so there was an outage, however short.
+        is_elected: Whether an election has just ended, which implies an outage, however short.
     """
     facts = _Facts(evidence, leadership, verdict, is_elected=is_elected)
     outages = _in_hindsight(facts)
@@ -176,7 +174,7 @@ def update_outages(
 
 
 def _begin(facts: _Facts) -> Outage:
-    """Return an outage that begins at the last write of a busy cluster, or else since writes last proved to work."""
+    """Create an outage that starts at a busy cluster's last write, or after writes were last known to work."""
     if facts.verdict.is_probably_stopped and not facts.new_term:
         return _begin_with_silence(facts)
     if _begins_with_last_write(facts):
@@ -187,7 +185,7 @@ def _begin(facts: _Facts) -> Outage:
 
 
 def _extend(outage: Outage, facts: _Facts) -> Outage:
-    """Return an outage with what the present reports show, while writes are down."""
+    """Update an ongoing outage from the current reports."""
     until_ns = max(outage.lasted_until_ns, facts.down_until_ns)
     is_long = until_ns - outage.began_ns.latest >= 2 * facts.evidence.paced(STOPPED_NS)
     has_kept_leader = bool(facts.leadership.exists) and is_long and not outage.is_leaderless
@@ -203,7 +201,7 @@ def _extend(outage: Outage, facts: _Facts) -> Outage:
 
 
 def _end(outage: Outage, facts: _Facts) -> Outage:
-    """Return an outage with its end if there is good news. That nothing shows it any more is not enough."""
+    """Close an outage if there is evidence of recovery. The absence of symptoms is not enough."""
     if _is_crawling(outage, facts):
         return outage
     if (advance := _first_write_after(outage, facts)) is not None:
@@ -217,11 +215,11 @@ def _is_open(outages: Sequence[Outage]) -> bool:
     return bool(outages) and outages[-1].ended_ns is None
 
 
-# --- What is only found afterwards ------------------------------------------------------------------------------------
+# --- Retroactive detection --------------------------------------------------------------------------------------------
 
 
 def _in_hindsight(facts: _Facts) -> tuple[Outage, ...]:
-    """Return the outages so far, with what the present reports show about the past."""
+    """Return the recorded outages, corrected retroactively using the current reports."""
     outages = facts.state.outages
     if _is_open(outages) and _has_ended_unseen(outages[-1], facts):
         outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.blind_until_ns))
@@ -229,13 +227,16 @@ def _in_hindsight(facts: _Facts) -> tuple[Outage, ...]:
 
 
 def _has_ended_unseen(outage: Outage, facts: _Facts) -> bool:
-    """Return whether writes were applied while the monitor saw no member. A full database still accepts deletions."""
+    """Return whether writes resumed during a period without data.
+
+    This does not apply to refused writes, because a full database still accepts deletions.
+    """
     has_written = outage.began_ns.latest < facts.blind_until_ns == facts.history.since_ns
     return has_written and not outage.is_refused
 
 
 def _find_election(facts: _Facts, *, is_elected: bool) -> int:
-    """Return the term of an election that has ended, and is in no outage yet; 0 if there is none."""
+    """Return the term of a completed election not yet covered by an outage, or 0 if there is none."""
     if is_elected:
         term = facts.leadership.term or (facts.state.term or 0) + 1
     elif _do_commits_show_election(facts):
@@ -252,7 +253,7 @@ def _find_election(facts: _Facts, *, is_elected: bool) -> int:
 
 
 def _do_commits_show_election(facts: _Facts) -> bool:
-    """Return whether no member names a leader, but writes in an old and in a new term enclose an election."""
+    """Return whether writes in two different terms imply an election, although no member reports a leader."""
     if facts.leadership.leader is not None or not facts.advances:
         return False
 
@@ -268,11 +269,11 @@ def _do_commits_show_election(facts: _Facts) -> bool:
     return new_ns - old_ns <= _MAX_UNSEEN_NS
 
 
-# --- When it began ----------------------------------------------------------------------------------------------------
+# --- Start time -------------------------------------------------------------------------------------------------------
 
 
 def _begin_with_silence(facts: _Facts) -> Outage:
-    """Return an outage that begins when too many members were gone, or at the last write of a busy cluster."""
+    """Create an outage that starts when too many members became unresponsive, or at a busy cluster's last write."""
     silent_ns = facts.verdict.silent_ns
     was_busy = was_busy_at(facts.evidence, silent_ns)
     if was_busy:
@@ -294,7 +295,7 @@ def _begin_with_silence(facts: _Facts) -> Outage:
 
 
 def _begins_with_last_write(facts: _Facts) -> bool:
-    """Return whether the cluster was busy until the outage, so that its last write dates the start."""
+    """Return whether the cluster was busy until the outage, so that its last write marks the start."""
     if not is_busy(facts.evidence, facts.old_advances):
         return False
 
@@ -303,14 +304,18 @@ def _begins_with_last_write(facts: _Facts) -> bool:
     is_known_as_last = bool(facts.new_term) or _is_followed_by_pause(last_write, facts)
     was_watched_since = last_write.at_ns >= max(facts.previous_end_ns, facts.blind_until_ns, facts.history.since_ns)
 
-    # If the cluster could still write well after that, its clients had paused first. A stall takes a while to be found.
+    # If writes were still possible well after the last one, the clients paused first. Allow for the delay in detecting
+    # a stall.
     could_write_ns = facts.history.led_ns if facts.is_leaderless else facts.now_ns - 3 * blocked_ns
     have_clients_paused = could_write_ns - last_write.at_ns > blocked_ns
     return is_known_as_last and was_watched_since and not have_clients_paused
 
 
 def _is_followed_by_pause(advance: WriteProgress, facts: _Facts) -> bool:
-    """Return whether a status shows that no write followed. A pushed role or a member that is behind does not."""
+    """Return whether a status confirms that no write followed `advance`.
+
+    Pushed role changes and statuses from lagging members do not count.
+    """
     for status in filter(None, map(facts.evidence.status, facts.evidence.valid_observers)):
         wait_ns = 0 if status.has_leader is False else facts.least_pause_ns
         if (status.progress or 0) >= advance.progress and status.at_ns >= advance.at_ns + wait_ns:
@@ -319,24 +324,24 @@ def _is_followed_by_pause(advance: WriteProgress, facts: _Facts) -> bool:
 
 
 def _is_begin_seen(facts: _Facts) -> bool:
-    """Return whether the monitor would have seen the outage if it had begun before `not_before_ns`."""
+    """Return whether the monitor would have detected the outage if it had started before `not_before_ns`."""
     evidence = facts.evidence
     # A monitor that has just connected cannot know whether writes were stalled already.
     is_warming_up = facts.now_ns - facts.history.since_ns < evidence.paced(WARM_UP_NS)
     may_be_older = evidence.capabilities.reports_measurements and is_warming_up and not facts.old_advances
-    # An election that is already over can have been at any time in which the monitor saw nothing.
+    # A completed election may have happened at any time during a period without data.
     was_blind = facts.new_term and facts.blind_until_ns > facts.not_before_ns
     return bool(facts.not_before_ns) and not (may_be_older or was_blind)
 
 
 def _has_late_write(outage: Outage, facts: _Facts) -> bool:
-    """Return whether a write of the old leader has turned up, while no time of an election was certain yet."""
+    """Return whether a late write from the old leader was observed before the election had any confirmed duration."""
     is_undated = outage.is_leaderless and not outage.shortest_ns
     return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
 
 
 def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
-    """Return an outage of which only the time after this write is certain."""
+    """Return the outage with its latest possible start moved to the time of `advance`."""
     until_ns = max(outage.lasted_until_ns, advance.at_ns)
     return replace(
         outage,
@@ -346,22 +351,22 @@ def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
     )
 
 
-# --- How certain it is ------------------------------------------------------------------------------------------------
+# --- Certainty --------------------------------------------------------------------------------------------------------
 
 
 def _certainty(outage: Outage, facts: _Facts) -> Certainty:
-    """Return the certainty of the whole outage. A new one counts as proved until the reports cast doubt on it."""
+    """Return the outage's overall certainty. New outages default to `PROVED` unless the reports are inconclusive."""
     if facts.verdict.is_probably_stopped:
         is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
         return Certainty.SUSPECTED if is_only_silence else Certainty.PROBABLE
     if facts.is_unproved:
         return Certainty.PROBABLE if outage.is_probable else Certainty.LOCAL
-    # What is proved now holds for the time before only if the members that were missing wrote nothing meanwhile.
+    # Confirmation applies retroactively only if the unobserved members wrote nothing in the meantime.
     return Certainty.PROVED if _was_quiet(outage, facts) else outage.certainty
 
 
 def _with_observed(outage: Outage, facts: _Facts) -> Outage:
-    """Return an unproved outage with the voters that have shown it throughout."""
+    """Record which voters have been observed throughout an unconfirmed outage, and which have not."""
     voters = facts.evidence.voters
     reporting = voters & {*facts.evidence.valid_observers, *facts.verdict.blocked}
     observed = reporting.intersection(outage.observed) or reporting
@@ -369,7 +374,7 @@ def _with_observed(outage: Outage, facts: _Facts) -> Outage:
 
 
 def _was_quiet(outage: Outage, facts: _Facts) -> bool:
-    """Return whether no write has turned up since an outage began, and enough members report to know of any."""
+    """Return whether no write has been observed during an outage, with enough members reporting to detect one."""
     evidence = facts.evidence
     highest = facts.history.highest
     would_be_known = outage.shortest_ns <= STARTUP_NS or evidence.lacks_quorum_without(len(evidence.valid_observers))
@@ -377,11 +382,11 @@ def _was_quiet(outage: Outage, facts: _Facts) -> bool:
     return would_be_known and not has_written
 
 
-# --- When it ended ----------------------------------------------------------------------------------------------------
+# --- End time ---------------------------------------------------------------------------------------------------------
 
 
 def _is_crawling(outage: Outage, facts: _Facts) -> bool:
-    """Return whether many entries waited, and no member has applied more than the one that blocked it.
+    """Return whether there was an apply backlog and no member has since applied more than the blocking entry.
 
     That happens in an overloaded etcd, where one slow request holds up all others.
     """
@@ -404,7 +409,7 @@ def _first_write_after(outage: Outage, facts: _Facts) -> WriteProgress | None:
 
 
 def _end_with_write(outage: Outage, advance: WriteProgress, facts: _Facts) -> Outage:
-    """Return an outage that this write has ended. In a busy cluster, it lasted for as long as no write was seen."""
+    """Close an outage at the given write. In a busy cluster, the whole gap between writes counts as downtime."""
     if not outage.was_busy_before:
         is_found_late = facts.now_ns - advance.at_ns > facts.period_ns
         return replace(outage, ended_ns=advance.at_ns if is_found_late else facts.now_ns)
@@ -417,9 +422,10 @@ def _end_with_write(outage: Outage, advance: WriteProgress, facts: _Facts) -> Ou
 
 
 def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _Facts) -> int:
-    """Return until when an election that was only found afterwards is proved to have held up writes; or 0.
+    """Return the time up to which a retroactively detected election is known to have blocked writes, or 0.
 
-    Clients can pause too. So a status without a new write counts only just before the new term, or if entries wait.
+    Clients may also have paused, so a status without progress counts only if it came just before the new term or shows
+    uncommitted entries.
     """
     evidence = facts.evidence
     statuses = [status for node in evidence.valid_observers for status in statuses_of(evidence, node)]
@@ -434,7 +440,10 @@ def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _Facts) -> 
 
 
 def _shows_pause_of_all(advance: WriteProgress, facts: _Facts) -> bool:
-    """Return whether no member wrote before this advance. A minority that was cut off would be far behind."""
+    """Return whether the pause before `advance` was cluster-wide.
+
+    A partitioned minority would instead show a large jump in progress when it catches up.
+    """
     evidence = facts.evidence
     lost = {node for node, member in facts.state.health.members.items() if member.is_lost}
     if evidence.lacks_quorum_without(len(evidence.voters & (lost | evidence.valid_observers.keys()))):
@@ -446,7 +455,10 @@ def _shows_pause_of_all(advance: WriteProgress, facts: _Facts) -> bool:
 
 
 def _has_leader_again(outage: Outage, facts: _Facts) -> bool:
-    """Return whether an election is over, although no write shows that. A busy cluster should show one soon."""
+    """Return whether an election can be considered over without a confirming write.
+
+    A busy cluster is expected to write soon, so it needs stronger evidence.
+    """
     is_elected = _has_working_leader(outage, facts) or _has_new_term_committed(outage, facts)
     return _is_followed_for_long(outage, facts) or (is_elected and not outage.was_busy_before)
 
@@ -462,7 +474,7 @@ def _has_working_leader(outage: Outage, facts: _Facts) -> bool:
 
 
 def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
-    """Return whether the write that revealed an election is also the proof that it is over."""
+    """Return whether the write that revealed an election also confirms that the election is over."""
     if outage.shortest_ns or not facts.advances:
         return False
     first = facts.advances[0]
@@ -471,7 +483,10 @@ def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
 
 
 def _is_followed_for_long(outage: Outage, facts: _Facts) -> bool:
-    """Return whether a member has become a follower since, and stayed one. Without a leader, it would campaign."""
+    """Return whether a member became a follower during the outage and has remained one for several timeouts.
+
+    This implies a leader, since the member would otherwise have become a candidate.
+    """
     observers = facts.evidence.valid_observers.values()
     roles = (observer.report.role for observer in observers if is_steady_follower(observer, 3 * ELECTION_NS))
     return any(role.at_ns > outage.began_ns.latest for role in roles if role is not None)

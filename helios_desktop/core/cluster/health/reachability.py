@@ -1,6 +1,7 @@
-"""Who takes part in the cluster? This is the only place that decides it.
+"""Determine each member's reachability. Single source of truth for which members participate.
 
-`reachability_cases.py` says what the present reports show. Here, bad news ends only with good news.
+`reachability_cases.py` classifies members from the current reports alone. This module adds hysteresis: a lost member
+stays lost until there is evidence of recovery.
 """
 
 from msgspec.structs import replace
@@ -16,9 +17,9 @@ from helios_protocol.timestamps import NS
 
 
 def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, MemberHealth]:
-    """Return the role and the reachability of each member, by id. The labels are added later, from the findings.
+    """Return each member's role and reachability by ID. Labels are added later from the findings.
 
-    Unlike `assess_member`, this keeps a member lost until a report shows that it is back, or no such report can arrive.
+    Unlike `assess_member`, this keeps a member marked as lost until its recovery is reported or cannot be observed.
     """
     silent = silent_servers(evidence)
     present_verdicts = {
@@ -40,9 +41,10 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
 
 
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
-    """Keep a member lost until something shows that it is back, and keep the time at which it was lost.
+    """Preserve a member's lost state and failure time until there is evidence of recovery.
 
-    That ends without good news only if none could arrive: the monitor sees no member, or does not watch this one.
+    The state is also cleared if a recovery could not be observed, because no member is reporting or this member is not
+    monitored.
     """
     before = evidence.state.health.members.get(member.id)
     if before is None or not before.is_lost:
@@ -55,14 +57,17 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
 
 
 def _is_without_news(member: MemberHealth, evidence: Evidence) -> bool:
-    """Return whether nothing is reported about a member, although the monitor would see its return."""
+    """Return whether there are no reports about a member, even though the monitor would detect its recovery."""
     is_silent = member.id not in evidence.valid_observers and not evidence.measurements(member.id)
     would_be_seen = bool(evidence.valid_observers) and evidence.is_watched(member.id)
     return is_silent and member.reachability is Reachability.UNKNOWN and would_be_seen
 
 
 def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) -> bool:
-    """Return whether a recent loss outweighs the present verdict. A new leader needs a moment to miss a peer."""
+    """Return whether a recent loss should override the current assessment.
+
+    A new leader takes a moment to notice that a peer is missing.
+    """
     if evidence.now_ns - _checked_ns(lost) > evidence.cut_off_ns + NS:
         return False
     if member.reachability is Reachability.REACHABLE:
@@ -71,7 +76,7 @@ def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) 
     observer = evidence.valid_observers.get(member.id)
     if observer is not None:
         if (observer.freshness.steady_ns or 0) > (lost.since_ns or 0):
-            return False  # it is back
+            return False  # the member has recovered
         if not observer.report.has_role(Role.FOLLOWER):
             return True
     is_still_silent = member.since_ns is not None
@@ -79,13 +84,13 @@ def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) 
 
 
 def _checked_ns(member: MemberHealth) -> int:
-    """Return the time of the report that shows a member's state; 0 if there is none."""
+    """Return the time of the report that supports a member's health status, or 0 if there is none."""
     reason_ns = None if member.reason is None else member.reason.at_ns
     return member.absent_ns or reason_ns or 0
 
 
 def _is_lost_from_start(node: str, evidence: Evidence) -> bool:
-    """Return whether the member was there before the monitor, and has never been seen to take part."""
+    """Return whether the member joined before monitoring started and has never been seen reachable."""
     state = evidence.state
     before = state.health.members.get(node)
     if before is not None and before.is_lost:

@@ -1,10 +1,10 @@
-"""Does a member take part, by the present reports? `MemberFacts` names what is known, and `CASES` concludes.
+"""Decision table that classifies a member's reachability from the current reports.
 
-That the monitor cannot reach a member is a statement about the monitor. Whether the member is down, its peers know.
-If no server reports on its peers, the member's silence and its own statuses decide instead.
+`CASES` is evaluated against `MemberFacts`. Peer reports take precedence, because a member that the monitor cannot reach
+is not necessarily down. Without peer reports, the member's responsiveness and own statuses are used instead.
 
-In a healthy cluster, only "leader", "responding" and "following" apply. For each case, `test_reachability_cases.py`
-names a recording whose verdicts change without it, or has a test of its own.
+In a healthy cluster, only "leader", "responding" and "following" apply. For each case, `test_reachability_cases.py` has
+either a dedicated test or a recording whose results depend on the case.
 """
 
 from collections.abc import Callable
@@ -44,15 +44,15 @@ def _nothing(_member: MemberFacts) -> None:
 
 
 class Case(NamedTuple):
-    """One verdict on a member.
+    """One row of the reachability decision table.
 
     Attributes:
-        holds: Whether the case applies, given that no earlier one does.
-        text: Follows the member's name. `{m}` stands for its facts.
-        shown_by: The message that supports the verdict.
-        since_ns: When the member was lost, if that is known. A member that was lost already keeps its time.
-        may_hang: The member is unreachable instead of partitioned if it `seems_to_hang`.
-        is_begin_seen: False if the member can have been lost long before `since_ns`.
+        holds: Predicate for the case, evaluated only if no earlier case matches.
+        text: Message template appended to the member's name. `{m}` is the `MemberFacts` instance.
+        shown_by: Returns the observation to cite as evidence.
+        since_ns: Returns the failure time, if known. A member that was already lost keeps its original time.
+        may_hang: Whether to report the member as unreachable instead of partitioned if `seems_to_hang` is true.
+        is_begin_seen: False if the member may have been lost long before `since_ns`.
     """
 
     name: str
@@ -77,7 +77,7 @@ CASES: Final = (
         shown_by=_failure,
         since_ns=lambda m: m.silent_since_ns,
     ),
-    # --- The leader
+    # --- Leader
     Case(
         name="unanswered_leader",
         holds=lambda m: m.is_unanswered_leader and m.has_several_followers,
@@ -94,7 +94,7 @@ CASES: Final = (
         text="is leader{m.in_term}",
         shown_by=lambda m: _own_report(m) if m.valid_observer else m.evidence.latest_report,
     ),
-    # --- Its own server reports a loss
+    # --- Failures reported by the member's own server
     Case(
         name="reported_stopped",
         holds=lambda m: m.observer and is_reported_stopped(m.observer),
@@ -115,7 +115,7 @@ CASES: Final = (
         reachability=_PARTITIONED,
         text="is running, but is still cut off",
     ),
-    # --- A peer reports on it
+    # --- Peer reports
     Case(
         name="lost_unseen",
         holds=lambda m: m.is_lost_by_all and m.has_gateway_gone_first,
@@ -157,7 +157,7 @@ CASES: Final = (
         text="responds to {m.reporter}",
         shown_by=_reporter_message,
     ),
-    # --- Its own statuses show that it is left out, and no peer can say more. These overlap: the first gives the words.
+    # --- Partitions inferred from the member's own statuses. These cases overlap; the first supplies the message.
     Case(
         name="in_old_term",
         holds=lambda m: m.do_statuses_decide and m.is_in_old_term,
@@ -185,7 +185,7 @@ CASES: Final = (
         reachability=_PARTITIONED,
         text="is still cut off",
     ),
-    # --- Only its role is known. One that reports that it leads is not the leader of the cluster here.
+    # --- Only the role is known. From here on, a member that claims leadership is not the cluster's leader.
     Case("leaderless", lambda m: m.has_no_leader, _UNKNOWN, "is running, but has no leader"),
     Case("deserted_leader", lambda m: m.role is Role.LEADER and m.is_majority_stopped, _REACHABLE, _RUNNING),
     Case(
@@ -204,7 +204,7 @@ CASES: Final = (
         _UNKNOWN,
         "is running. It is unknown whether the leader gets its responses",
     ),
-    # --- There is no current status of it
+    # --- No current status
     Case(
         name="never_started",
         holds=lambda m: m.has_never_started,
@@ -273,7 +273,7 @@ CASES: Final = (
         shown_by=_nothing,
     ),
 )
-"""The first case that holds is the verdict."""
+"""Reachability cases in priority order. The first match wins."""
 _UNREPORTED: Final = Case(
     name="unreported",
     holds=lambda _member: True,
@@ -284,7 +284,7 @@ _UNREPORTED: Final = Case(
 
 
 def assess_member(member: MemberFacts) -> MemberHealth:
-    """Return the role and the reachability of one member, as the current reports show them."""
+    """Return a member's role and reachability, based only on the current reports."""
     case = next((case for case in CASES if case.holds(member)), _UNREPORTED)
     reachability = _UNREACHABLE if case.may_hang and member.seems_to_hang else case.reachability
     level = _LEVELS.get(reachability, Health.DEGRADED)
@@ -293,7 +293,7 @@ def assess_member(member: MemberFacts) -> MemberHealth:
     if since_ns is not None:
         since_ns = max(since_ns, member.earliest_loss_ns)
 
-    # An absence is confirmed by each report of the others, although that says nothing about this member.
+    # Each report from another member reconfirms the absence, even though it does not mention this member.
     confirmed_by = member.evidence.latest_report if case.shown_by is _failure else None
     return MemberHealth(
         id=member.node,
@@ -313,5 +313,5 @@ def _role(member: MemberFacts, reachability: Reachability) -> Role:
         return Role.LEADER
     if member.valid_observer is None and reachability is _REACHABLE and member.is_reporter_leader:
         return Role.FOLLOWER
-    # Only the leader of the cluster is called leader.
+    # Only the cluster's actual leader is shown as leader.
     return Role.UNKNOWN if member.role is Role.LEADER else member.role

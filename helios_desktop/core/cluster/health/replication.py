@@ -1,13 +1,10 @@
-"""The thresholds for the lag and the round trip of a member."""
+"""Thresholds for replication lag and round-trip time."""
 
 from typing import Final
 
 HIGH_LAG: Final = 1_000
-"""A lag of fewer entries is not worth mentioning. We chose a round number."""
+"""Minimum lag, in entries, that is worth reporting. The value is an arbitrary round number."""
 IN_FLIGHT_LAG: Final = 10
-"""A member that is only this many entries behind has caught up.
-
-We chose it because a few entries are always in flight.
-"""
+"""Maximum lag, in entries, at which a member counts as caught up, since a few entries are always in flight."""
 SLOW_MS: Final = 100.0
-"""A Helios leader sends a heartbeat this often. A round trip that takes longer delays the next heartbeat."""
+"""Threshold for a slow round trip: the Helios heartbeat interval. Slower round trips delay the next heartbeat."""

@@ -1,4 +1,7 @@
-"""Whose report shows whether a member responds? Without a working leader, the reporter may be the one that is lost."""
+"""Select the node whose report determines a peer's reachability.
+
+Without a working leader, the reporting node may itself be partitioned.
+"""
 
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
@@ -7,17 +10,17 @@ from helios_protocol.timestamps import NS
 
 
 def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
-    """Return the ID of the member whose report decides whether `node` is reachable; "" if there is none.
+    """Return the ID of the member whose report determines whether `node` is reachable, or "" if there is none.
 
-    If the cluster has a leader, only the leader qualifies. It needs a valid report, and must get responses.
+    If the cluster has a leader, only the leader qualifies. It must have a valid report and be receiving responses.
 
-    Otherwise, a member that reports on `node` may itself be cut off. If `node` also has a valid report, the member
-    qualifies only if it gets responses from other peers while `node` does not. If not, it qualifies if `node` is
-    already lost, the monitor watches `node` too, or the member lost its peers in different ways or, as leader, at
-    different times.
+    Without a leader, a peer that reports on `node` may itself be partitioned:
+
+    - If `node` has a valid report, the peer qualifies only if it gets responses from other members and `node` does not.
+    - Otherwise, it qualifies if `node` is already lost or is monitored directly, or if `_tells_peers_apart` is true.
 
     Args:
-        node: The ID of the member in question.
+        node: The ID of the member to check.
         evidence: The valid reports.
         leadership: The result of `find_leadership`.
     """
@@ -38,12 +41,12 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
 
 def _tells_peers_apart(reporter: str, evidence: Evidence) -> bool:
-    """Return whether a member lost its peers in different ways, or as leader at different times.
+    """Return whether a member's peers failed in different ways or, for a leader, at different times.
 
-    One that is cut off loses all at once, and even the refusals of a peer that was down before end then.
-    Runs: `go-only-leader-watched`, `go-only-leader-watched-and-cut-off`.
+    A partitioned member instead loses all peers at once, and even stops getting refusals from peers that were down.
+    See the recordings `go-only-leader-watched` and `go-only-leader-watched-and-cut-off`.
     """
-    precision_ns = evidence.capabilities.status_period_ns + NS  # a refusal is dated by its report
+    precision_ns = evidence.capabilities.status_period_ns + NS  # a refusal only has its report's timestamp
     lost_contacts = [contact for contact in evidence.contacts(reporter).values() if contact.is_lost]
     silences_ns = [
         contact.hung_ns or contact.silent_ns for contact in lost_contacts if contact.silent_ns > precision_ns
@@ -58,10 +61,10 @@ def _tells_peers_apart(reporter: str, evidence: Evidence) -> bool:
 
 
 def _has_better_network(reporter: str, node: str, evidence: Evidence) -> bool:
-    """Return whether the requests between two members hang, and only the reporter gets answers from any other.
+    """Return whether requests between `reporter` and `node` hang, and only `reporter` can reach other members.
 
-    A refusal is an answer too: it has crossed the network.
-    Runs: `go-follower-cut-off-while-one-is-down`, `go-leader-cut-off-then-split-brain`.
+    A refused connection counts as a response, because it shows that the network works.
+    See the recordings `go-follower-cut-off-while-one-is-down` and `go-leader-cut-off-then-split-brain`.
     """
 
     def answering(member: str) -> set[str]:
@@ -71,6 +74,6 @@ def _has_better_network(reporter: str, node: str, evidence: Evidence) -> bool:
     report = evidence.valid_observers[node].report
     if report.role is None or report.role.value is Role.FOLLOWER:
         return False
-    # A Go gateway has no figures until one of its requests has ended, but a new role needs a whole report too.
+    # A Go gateway has no statistics until a request completes, so allow a full report period after a role change.
     has_asked = report.reported_ns - report.role.at_ns > evidence.capabilities.status_period_ns + NS
     return has_asked and not answering(node) and bool(answering(reporter)) and node not in answering(reporter)

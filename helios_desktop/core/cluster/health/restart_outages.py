@@ -1,6 +1,7 @@
-"""What uptimes prove afterwards: while too many voters were down at once, there was an outage.
+"""Infer past outages from the uptimes of restarted nodes.
 
-That can prove an outage that was only a guess, move its start, or add one that the monitor did not see at all.
+If too many voters were down at once, there was an outage. This can confirm a suspected outage, move its start, or add
+an outage that the monitor missed entirely.
 """
 
 from collections.abc import Sequence
@@ -19,12 +20,12 @@ from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS, EpochNs
 
 STARTUP_NS: Final = 15 * NS
-"""We assume that a new process opens its data and takes part in an election within this time."""
+"""Assumed maximum time for a new process to load its data and participate in an election."""
 _RECONNECT_NS: Final = STARTUP_NS + 30 * NS  # the monitor waits at most 30 s between attempts
 
 
 class _Downtime(NamedTuple):
-    """A time without a voter, or without a quorum. It began at some time from `earliest_ns` to `since_ns`."""
+    """Period in which a voter or the quorum was unavailable, starting between `earliest_ns` and `since_ns`."""
 
     earliest_ns: EpochNs
     since_ns: EpochNs
@@ -32,7 +33,7 @@ class _Downtime(NamedTuple):
 
 
 def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
-    """Return `outages`, none of which may be open, with what the recent restarts prove."""
+    """Return `outages` updated with any quorum loss implied by recent restarts. All given outages must have ended."""
     downtime = _without_quorum(evidence, _downtimes(evidence, outages))
     if downtime is None or _may_have_written(evidence, downtime):
         return outages
@@ -44,7 +45,7 @@ def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tupl
     earlier = outages[:place]
     later = outages[place:]
 
-    # What was seen at that time, or while the processes were starting, is the same outage.
+    # An outage observed during the downtime or the following startup is the same outage.
     if later and later[0].began_ns.earliest <= downtime.until_ns + STARTUP_NS:
         return (*earlier, _proved(later[0], downtime, evidence).after(earlier), *later[1:])
     ended_ns = later[0].began_ns.earliest if later else None
@@ -53,7 +54,7 @@ def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tupl
 
 
 def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]:
-    """Return the last downtime of each voter that has one. A voter that was seen unable to write counts as down."""
+    """Return each voter's last downtime, if any. Voters observed to be unable to write count as down."""
     by_voter: dict[str, _Downtime] = {}
     for change in evidence.state.changes:
         if change.kind != "restarted" or change.node not in evidence.voters:
@@ -68,16 +69,16 @@ def _downtimes(evidence: Evidence, outages: Sequence[Outage]) -> list[_Downtime]
 
 
 def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | None:
-    """Return the time from a member's last report until its new process began; None if it may have run meanwhile."""
+    """Return the downtime between a member's last report and its restart, or None if it may have been running."""
     state = evidence.state
     observer = evidence.observers.get(restart.node)
     if observer is None or observer.report.started_ns is None:
         return None
 
     started_ns = observer.report.started_ns.value
-    until_ns = started_ns - NS  # an uptime has whole seconds
+    until_ns = started_ns - NS  # uptimes have one-second resolution
     if has_slept(state, restart.after_ns):
-        # It is only known to have been down while an outage was seen.
+        # The monitor was suspended, so the member is only known to have been down during an observed outage.
         outage = evidence.last_outage
         if outage is None or outage.lasted_until_ns <= restart.after_ns:
             return None
@@ -89,7 +90,10 @@ def _before_restart(evidence: Evidence, restart: MemberChange) -> _Downtime | No
 
 
 def _has_start_ended_silence(evidence: Evidence, observer: ObserverState, silent_ns: int, started_ns: int) -> bool:
-    """Return whether the silence ended with the start. If not, its cause can be the monitor's own network or login."""
+    """Return whether reports resumed soon after the process started.
+
+    If not, the silence may have been caused by the monitor's own network or login.
+    """
     if (observer.connection.opened_ns or 0) - started_ns > _RECONNECT_NS:
         return False
     blind_spans = (
@@ -99,7 +103,7 @@ def _has_start_ended_silence(evidence: Evidence, observer: ObserverState, silent
 
 
 def _without_quorum(evidence: Evidence, downtimes: Sequence[_Downtime]) -> _Downtime | None:
-    """Return the last time that is in too many of these downtimes for a quorum; None if there is none."""
+    """Return the latest period in which overlapping downtimes left no quorum, or None if there is none."""
     for until_ns in sorted((downtime.until_ns for downtime in downtimes), reverse=True):
         overlapping = sorted(downtime for downtime in downtimes if downtime.since_ns < until_ns <= downtime.until_ns)
         for count, downtime in enumerate(overlapping, 1):
@@ -109,8 +113,8 @@ def _without_quorum(evidence: Evidence, downtimes: Sequence[_Downtime]) -> _Down
 
 
 def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
-    """Return whether a write was seen during the downtime, or would be forgotten by now."""
-    # A member outlives its last report if only its gateway was down at first.
+    """Return whether a write was observed during the downtime, or the write history is too short to tell."""
+    # A member may have kept running after its last report if its gateway went down first.
     advances = evidence.state.writes.advances
     has_written = any(
         downtime.since_ns < advance.after_ns and advance.at_ns < downtime.until_ns for advance in advances
@@ -120,7 +124,7 @@ def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
 
 
 def _proved(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
-    """Return an outage that was seen, with what a time without a quorum adds to it."""
+    """Confirm an observed outage and adjust its bounds, using a known period without a quorum."""
     earliest_ns, since_ns = outage.began_ns
     was_down_earlier = downtime.since_ns < since_ns
     is_known_already = outage.is_proved and outage.shortest_ns and not was_down_earlier
@@ -128,7 +132,7 @@ def _proved(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
     if is_known_already or outlasts_proof:
         return outage
 
-    # What was seen after the restarts counts too, unless the others can have written meanwhile.
+    # Include downtime observed after the restarts, unless other members may have written in the meantime.
     was_quiet = outage.certainty is Certainty.LOCAL and not has_missed_writes(evidence.state.writes, since_ns)
     is_length_known = outage.shortest_ns and (outage.is_proved or was_quiet)
     until_ns = max(outage.lasted_until_ns, downtime.until_ns) if is_length_known else downtime.until_ns

@@ -1,4 +1,4 @@
-"""Notes each change of a member's role, term or reachability in the state, as a `RoleSpan`."""
+"""Record changes in each member's role, term and reachability as `RoleSpan` entries."""
 
 from collections.abc import Mapping
 from itertools import takewhile
@@ -12,11 +12,11 @@ from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_ROLE_SPANS: Final = 500
-"""We keep at most this many spans per node, to limit the size of the state."""
+"""Maximum number of spans per node, to limit the state's size."""
 MAX_REMOVED: Final = 32
-"""We keep the role history of only this many recently removed nodes, to limit the size of the state."""
+"""Maximum number of removed nodes whose role history is kept, to limit the state's size."""
 _CONFIRMED_WITHIN_NS: Final = 15 * NS
-"""We assume that a member that was unknown for longer may have worked meanwhile, unseen by the monitor."""
+"""Maximum time by which a loss is backdated. A member that was unknown for longer may have been working unobserved."""
 
 Spans = tuple[RoleSpan, ...]
 
@@ -24,16 +24,16 @@ Spans = tuple[RoleSpan, ...]
 def update_role_spans(
     spans: Mapping[str, Spans], health: ClusterHealth, nodes: Mapping[str, NodeState], now_ns: EpochNs
 ) -> Mapping[str, Spans]:
-    """Begin a new span for each member whose role, term or reachability changed, and end those of removed members.
+    """Start a new span for each member that was removed, or whose role, term or reachability changed.
 
     Args:
-        spans: The spans so far by member id, oldest first.
-        health: The new view, with the role and the reachability of each member.
-        nodes: The figures of each member, for its term.
-        now_ns: When the new spans begin.
+        spans: The existing spans by member ID, oldest first.
+        health: The new health status, which provides roles and reachability.
+        nodes: The node statistics, which provide terms.
+        now_ns: The start time for new spans.
 
     Returns:
-        The new `ClusterState.role_spans`; `spans` itself if nothing changed.
+        The new `ClusterState.role_spans`, or `spans` itself if nothing changed.
     """
     updated = dict(spans)
     for name, member in health.members.items():
@@ -51,7 +51,7 @@ def update_role_spans(
 
 
 def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans:
-    """Return the spans of a member, in which the seconds that it took to confirm its loss count as lost."""
+    """Backdate a newly confirmed loss by marking the member's preceding unknown spans as lost."""
     if not member.is_lost or member.since_ns is None or not spans or spans[-1].reachability in LOST:
         return spans
 
@@ -96,7 +96,7 @@ def _begin_span(spans: Spans, span: RoleSpan) -> Spans:
 
 
 def member_since_ns(state: ClusterState, node: str) -> EpochNs:
-    """Return when the current membership of `node` began; 0 if the node is not a member.
+    """Return the time at which `node` last joined the cluster, or 0 if it is not a member.
 
     The result goes back only as far as `state.role_spans`.
     """

@@ -1,7 +1,7 @@
-"""How well the leader's requests to its followers work.
+"""Detect high latency and packet loss on the leader's links to its followers.
 
-The counters of a leader cover its whole life, so only their difference between two reports says something about the
-present. Its times cover the last hundred requests (wire.md §3.5), so they cannot be combined with the counters.
+Request counters are cumulative over the process lifetime, so only the delta between two reports reflects current
+conditions. Timings cover the last hundred requests (wire.md §3.5), so they cannot be combined with the counters.
 """
 
 import math
@@ -16,20 +16,26 @@ from helios_desktop.core.model.observation import Observation
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
-"""The limit is the same as for a slow log sync, which a round trip includes.
+"""Minimum threshold for a slow round trip. Matches the slow log sync threshold, since a round trip includes a sync.
 
 Healthy Go nodes on a busy machine often exceeded 100 ms.
 """
-_TIMES_FASTEST: Final = 4  # our choice: relative to the link's best time, so that distance alone is not slow
+_TIMES_FASTEST: Final = 4  # heuristic: relative to the link's best time, so that long-distance links are not flagged
 _ALWAYS_SLOW_MS: Final = 350.0
-"""A shorter round trip can be normal between continents, so we count it only if the link was much faster."""
+"""Round-trip time that always counts as slow.
+
+Shorter times can be normal between continents, so they count only if the link used to be much faster.
+"""
 LASTS_NS: Final = 5 * NS // 2
-"""Round trips must be slow, or requests must work again, for this long. We chose it to ignore single spikes."""
+"""Minimum duration of slow round trips, or of recovery from packet loss. Filters out isolated spikes."""
 _HALF_OF_SAMPLES: Final = 50
 _MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
-_MAX_DELAY_NS: Final = 10 * NS  # our choice: the time with a heartbeat of 200 ms, and no writes
+_MAX_DELAY_NS: Final = 10 * NS  # heuristic: the delay with a 200 ms heartbeat and no writes
 _MIN_LOSSY: Final = 4
-"""We chose this because in a short cut, only the intervals at the two ends have both successful and failed requests."""
+"""Minimum number of partially failing intervals that indicates packet loss.
+
+A brief partition produces only two such intervals, one at each end.
+"""
 
 
 class Interval(NamedTuple):
@@ -38,9 +44,9 @@ class Interval(NamedTuple):
     Attributes:
         since_ns: The time of the earlier report.
         at_ns: The time of the later report.
-        answered: How many requests were answered in between.
-        failed: How many requests failed in between.
-        typical_ms: The typical round trip of the last hundred requests; 0 if unknown.
+        answered: The number of successful requests.
+        failed: The number of failed requests.
+        typical_ms: The typical round trip of the last hundred requests, or 0 if unknown.
         is_slow: Whether `typical_ms` counts as slow for this link.
         latest_report: The leader's most recent report on the link, as evidence for a finding.
     """
@@ -55,7 +61,7 @@ class Interval(NamedTuple):
 
     @property
     def delay_ns(self) -> int:
-        """How long `typical_ms` takes to reflect a change in latency: the time for 50 of its 100 requests."""
+        """Time for `typical_ms` to reflect a latency change, which takes 50 of the 100 requests in its window."""
         return min(_MAX_DELAY_NS, _HALF_OF_SAMPLES * (self.at_ns - self.since_ns) // max(1, self.answered))
 
 
@@ -68,10 +74,10 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
     Args:
         evidence: The valid reports.
         leader: The current leader, if known.
-        members: The health of each member, by id. Lost members are left out.
+        members: The health of each member, by ID. Lost members are excluded.
 
     Returns:
-        The intervals by follower id, oldest first. Empty without a leader that reports its requests.
+        The intervals by follower ID, oldest first. Empty without a leader that reports its requests.
     """
     if leader not in evidence.valid_observers:
         return {}
@@ -93,7 +99,7 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
 
 
 def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
-    """Yield times until which requests failed because the member was away."""
+    """Yield the end times of the peer's absences. Earlier request failures are not attributed to the link."""
     yield from (change.at_ns for change in evidence.state.changes if change.node == peer)
     if peer in evidence.valid_observers:
         yield evidence.valid_observers[peer].freshness.steady_ns or 0
@@ -115,7 +121,7 @@ def _interval(old: RequestCounts, new: RequestCounts, latest_report: Observation
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the trailing slow intervals, if they are at least two and cover `LASTS_NS`; otherwise an empty sequence.
+    """Return the trailing slow intervals if there are at least two spanning `LASTS_NS`, otherwise an empty sequence.
 
     Args:
         intervals: The intervals of one follower from `find_intervals`, oldest first.
@@ -146,6 +152,6 @@ def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
 
 
 def failed_share(intervals: Sequence[Interval]) -> float:
-    """Return the share of the requests in all intervals that failed, from 0 to 1; 0 if there were no requests."""
+    """Return the fraction of requests that failed across `intervals`, or 0 if there were no requests."""
     failed = sum(interval.failed for interval in intervals)
     return failed / max(1, failed + sum(interval.answered for interval in intervals))

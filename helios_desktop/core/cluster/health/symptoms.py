@@ -1,4 +1,7 @@
-"""The signs that one member gives about writes: whether it is blocked, behind, starved, or keeps writes waiting."""
+"""Per-node symptoms of write problems, such as apply lag and CPU starvation.
+
+All `node` arguments are node IDs, as in the keys of `ClusterState.members`.
+"""
 
 from collections.abc import Sequence
 from itertools import pairwise, takewhile
@@ -11,36 +14,33 @@ from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_report import Measurement, MemberStatus, Role
 from helios_protocol.timestamps import NS
 
-JITTER_NS: Final = NS // 5  # our choice: statuses do not arrive exactly one period apart
+JITTER_NS: Final = NS // 5  # heuristic: statuses do not arrive exactly one period apart
 BLOCKED_NS: Final = 2 * NS
-"""A member without a leader or without progress for this long is blocked. We fitted it to runs with faults."""
-STOPPED_NS: Final = 3 * NS  # our choice, fitted to runs with faults on etcd 3.5 and 3.6
+"""Time without a leader or progress after which a member counts as blocked. Tuned on fault injection runs."""
+STOPPED_NS: Final = 3 * NS  # tuned on fault injection runs with etcd 3.5 and 3.6
 WARM_UP_NS: Final = 6 * NS
-"""Within this time, a member that has metrics has reported them twice. We chose three periods of 2 s."""
+"""Time allowed for a member's first two metrics reports: three 2 s polling intervals."""
 REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqTimeout`), plus a margin
 MIN_BACKLOG: Final = 5
-"""Fewer entries are only in flight. We fitted it to runs with faults."""
-MIN_WAITING: Final = 3  # our choice: fewer pending writes are only in flight
-_IN_FLIGHT_S: Final = 0.1  # our choice: several times what a write takes on cloud disks
-_SLOW_WAIT_S: Final = 0.5  # our choice: a healthy write takes milliseconds
+"""Minimum number of entries that counts as a backlog rather than as in flight. Tuned on fault injection runs."""
+MIN_WAITING: Final = 3  # heuristic: fewer pending writes are considered in flight
+_IN_FLIGHT_S: Final = 0.1  # heuristic: several times the write latency of cloud disks
+_SLOW_WAIT_S: Final = 0.5  # heuristic: a healthy write takes milliseconds
 BEYOND_DISTANCE_MS: Final = 500
-"""No distance explains such a round trip. etcd's documentation gives 400 ms for the longest way around the world."""
-SLOW_SYNC_MS: Final = 250.0  # our choice for the mean WAL sync, fitted to runs with slow disks
-HICCUP_MS: Final = 2_000  # our choice: cloud disks stall for a second on any ordinary day
+"""Round-trip time too long to be explained by distance. etcd's documentation gives 400 ms as the global maximum."""
+SLOW_SYNC_MS: Final = 250.0  # mean WAL sync time, tuned on runs with slow disks
+HICCUP_MS: Final = 2_000  # heuristic: cloud disks routinely stall for a second
 _RETRANSMISSION: Final = 3  # in our runs, a lost packet delayed a response by up to three round trips
-STARVED_MS: Final = 125.0  # our choice: in our runs, members that lacked CPU time responded in 0.2 to 0.6 s
+STARVED_MS: Final = 125.0  # heuristic: in our runs, CPU-starved members responded in 0.2 to 0.6 s
 
 
 def statuses_of(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
-    """Return the member's last statuses, oldest first; none unless the latest is valid.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
-    """
+    """Return the member's recent statuses, oldest first, or an empty sequence if the latest is no longer valid."""
     return evidence.valid_observers[node].report.statuses if evidence.status(node) is not None else ()
 
 
 def unchanged_statuses(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
-    """Return the last statuses in which a field has its present value, newest first."""
+    """Return the trailing statuses in which `field` is unchanged, newest first."""
     return list(takewhile(lambda status: getattr(status, field) == getattr(statuses[-1], field), reversed(statuses)))
 
 
@@ -49,12 +49,15 @@ def _span_ns(statuses: Sequence[MemberStatus]) -> int:
 
 
 def _was_late(evidence: Evidence) -> bool:
-    """Return whether the monitor was late while it measured the last delays and timeouts."""
+    """Return whether the monitor stalled recently, making its delay and timeout measurements unreliable."""
     return evidence.now_ns - evidence.state.late_ns <= evidence.paced(WARM_UP_NS)
 
 
 def _stood_ns(evidence: Evidence, unchanged: Sequence[MemberStatus]) -> int:
-    """Return for how long a value has stood. A late monitor can have read the newest status long after it was sent."""
+    """Return the duration for which a value has been unchanged.
+
+    After a monitor stall, a lower bound is used, since the newest status may have been read long after it was sent.
+    """
     if unchanged and _was_late(evidence):
         return unchanged[0].after_ns - unchanged[-1].at_ns
     return _span_ns(unchanged)
@@ -70,28 +73,24 @@ def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
 def is_behind(evidence: Evidence, node: str) -> bool:
     """Return whether the member is slow to apply committed entries, according to its last three statuses.
 
-    Either each status has a backlog of at least `MIN_BACKLOG` entries and 0.15 s of work (0.05 s while writes are
-    already slow), or twice in a row an entry was still not applied at the next status. False with fewer statuses.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
+    Either each status has a backlog of at least `MIN_BACKLOG` entries and 0.15 s of work (0.05 s if writes are already
+    slow), or an entry remained unapplied until the next status twice in a row. Always False with fewer statuses.
     """
     statuses = statuses_of(evidence, node)[-3:]
     if len(statuses) < 3 or statuses[-1].applied_index is None:
         return False
 
     has_waited = all((after.applied_index or 0) < (before.commit_index or 0) for before, after in pairwise(statuses))
-    work_s = 0.05 if evidence.state.health.writes is Writes.SLOW else 0.15  # so that it does not flicker
+    work_s = 0.05 if evidence.state.health.writes is Writes.SLOW else 0.15  # hysteresis, to avoid flapping
     backlog = max(MIN_BACKLOG, work_s * _applied_per_s(statuses))
     return has_waited or all(status.unapplied >= backlog for status in statuses)
 
 
 def is_starved(evidence: Evidence, node: str) -> bool:
-    """Return whether a member seems to lack CPU time: both its status and its metrics are at least `STARVED_MS` late.
+    """Return whether a member appears CPU-starved, with both status and metrics delayed by at least `STARVED_MS`.
 
-    A slow disk or an overload delays only one of the two. The fastest other member shows what a round trip on the
-    monitor's own link can take, up to `BEYOND_DISTANCE_MS`. The threshold is raised by `_RETRANSMISSION` times that.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
+    A slow disk or an overload delays only one of the two. To allow for the monitor's own link, the threshold is raised
+    by `_RETRANSMISSION` times the fastest other member's round-trip time, which is capped at `BEYOND_DISTANCE_MS`.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
@@ -101,15 +100,15 @@ def is_starved(evidence: Evidence, node: str) -> bool:
     for other in evidence.valid_observers.keys() - {node}:
         trips_ns = sorted(status.at_ns - status.after_ns for status in statuses_of(evidence, other)[-6:])
         if trips_ns:
-            # The second slowest trip already shows a link that has become slow, and still shows one that was.
+            # The second slowest round trip rises quickly when a link degrades, and falls slowly when it recovers.
             trip_ns = trips_ns[-2] if len(trips_ns) > 1 else trips_ns[0]
             link_ms = min(link_ms, trip_ns / 1e6)
     return min(delays_ms) >= STARVED_MS + _RETRANSMISSION * link_ms
 
 
 def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
-    """Return how late a member's last statuses and last metrics typically were; None if there are too few."""
-    # More than half of the statuses must be late, because every second one competes with a request for metrics.
+    """Return the median delays of a member's recent statuses and metrics, or None if there are too few samples."""
+    # More than half of the statuses must be late, because every other one competes with a metrics request.
     status_delays_ms = [status.delay_ms for status in statuses_of(evidence, node)[-6:] if status.delay_ms is not None]
     metrics_delays_ms = [measurement.delay_ms for measurement in evidence.measurements(node)[-3:]]
     if len(status_delays_ms) < 6 or len(metrics_delays_ms) < 3:
@@ -118,38 +117,30 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 
 
 def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
-    """Return the member's recent measurements, oldest first; none if the latest is not current.
+    """Return the member's recent measurements, oldest first, or an empty list if the latest is stale.
 
-    Recent means within `REQUEST_TIMEOUT_NS` plus `MEASUREMENT_VALID_NS`, multiplied by the slowdown of polling.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
+    The window is `REQUEST_TIMEOUT_NS` plus `MEASUREMENT_VALID_NS`, scaled by the polling slowdown factor.
     """
     since_ns = evidence.now_ns - evidence.paced(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
 
 
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
-    """Return whether a member's latest log syncs averaged `SLOW_SYNC_MS` or more, and took over `HICCUP_MS` in all.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
-    """
+    """Return whether a member's latest log syncs averaged at least `SLOW_SYNC_MS` and totalled over `HICCUP_MS`."""
     synced = (measurement for measurement in reversed(recent_measurements(evidence, node)) if measurement.syncs)
     slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
     return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS
 
 
 def piles_up(evidence: Evidence, node: str) -> bool:
-    """Return whether the member's pending writes amount to a second of work or more, and are not decreasing.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
-    """
+    """Return whether the member has at least a second's worth of pending writes, and the backlog is not draining."""
     pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
     backlog = max(MIN_BACKLOG, _applied_per_s(statuses_of(evidence, node)[-3:]))
     return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
 
 
 def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
-    """Return how long the writes of the clients of `nodes` wait on average, in seconds (Little's law).
+    """Estimate the mean wait time in seconds for writes submitted to `nodes`, using Little's law.
 
     The result is 0 if no entries are applied, or too few writes were pending in the last three measurements: each total
     must reach `MIN_WAITING`, and the median must exceed one write per node.
@@ -159,17 +150,17 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     totals = [sum(at_once) for at_once in zip(*complete, strict=True)]
     applied_per_s = max((_applied_per_s(statuses_of(evidence, node)) for node in nodes), default=0)
 
-    # A periodic client can be in step with the polls, so that each of them finds its write in flight.
+    # A periodic client may be in phase with the polls, so that every poll finds a write in flight.
     do_wait = totals and min(totals) >= MIN_WAITING and median_low(totals) > len(nodes)
     return fmean(totals) / applied_per_s if do_wait and applied_per_s else 0
 
 
 def slow_wait_s(evidence: Evidence) -> float:
-    """Return the threshold in seconds from which `waiting_s` means slow writes.
+    """Return the `waiting_s` threshold for slow writes, in seconds.
 
-    The threshold is 0.5 s plus two usual round trips between members, which a write through a follower needs anyway.
+    The threshold is 0.5 s plus two baseline round trips between members, which any write via a follower requires.
     """
-    # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
+    # Round trips first measured after writes slowed down already include the delay, so they cannot be the baseline.
     history = evidence.state.writes
     was_fast = history.slowed_ns > history.since_ns + evidence.paced(2 * WARM_UP_NS)
     delayed_ns = history.slowed_ns if was_fast else evidence.now_ns
@@ -188,30 +179,29 @@ def measured_twice(evidence: Evidence, node: str, field: str) -> bool:
 
 
 def keeps_failing(evidence: Evidence, node: str) -> bool:
-    """Return whether the member's last two measurements have failed writes, and a backlog that is not draining.
+    """Return whether the member's last two measurements show failed writes and a backlog that is not draining.
 
-    Failures alone are not enough. They can date from before a repair, and etcd also counts a write as failed if its
-    client cancels it, however soon.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
+    Failures alone are not enough: they may predate a recovery, and etcd also counts cancelled writes as failed, however
+    quickly the client cancels them.
     """
     if not measured_twice(evidence, node, "failed"):
         return False
     before, last = (measurement.pending for measurement in evidence.measurements(node)[-2:])
     in_flight = max(1, _IN_FLIGHT_S * _applied_per_s(statuses_of(evidence, node)))
-    return min(before, last) > in_flight and last >= before - 1  # one fewer can be chance
+    return min(before, last) > in_flight and last >= before - 1  # a decrease of one may be noise
 
 
 def stuck_since_ns(evidence: Evidence, node: str) -> int:
-    """Return since when the statuses that are kept show the same commit index; 1 if the member has sent none."""
+    """Return the time of the oldest retained status with the current commit index, or 1 if there is no valid status."""
     statuses = statuses_of(evidence, node)
     return unchanged_statuses(statuses, "commit_index")[-1].at_ns if statuses else 1
 
 
 def why_blocked(evidence: Evidence, node: str) -> str:
-    """Return why the member can apply no write, as a phrase; "" if nothing shows that.
+    """Return the reason why the member cannot apply writes, or "" if it does not appear blocked.
 
-    The phrase follows the member's name, as in `has no leader`. `node` must be in `evidence.observers`.
+    The reason is a phrase to append to the member's name, such as `has no leader`. `node` must be in
+    `evidence.observers`.
     """
     observer = evidence.observers[node]
     statuses = statuses_of(evidence, node)
@@ -233,7 +223,10 @@ def why_blocked(evidence: Evidence, node: str) -> str:
 
 
 def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
-    """Return whether a member has only just lost its leader, and would report the end of an election soon enough."""
+    """Return whether a member lost its leader so recently that a normal election may still be in progress.
+
+    This only applies to members that would report the election's result promptly.
+    """
     observer = evidence.observers[node]
     blocked_ns = evidence.paced(BLOCKED_NS)
     reports_quickly = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
@@ -247,7 +240,7 @@ def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
 
 
 def _why_not_applying(evidence: Evidence, node: str) -> str:
-    """Return why a member's applied index stands still; "" if it does not, or the cluster may just be idle."""
+    """Return the reason why a member's applied index is stalled, or "" if it is advancing or may just be idle."""
     unchanged = unchanged_statuses(statuses_of(evidence, node), "applied_index")
     if _stood_ns(evidence, unchanged) < evidence.paced(BLOCKED_NS):
         return ""
@@ -281,20 +274,20 @@ def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool
 
 
 def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
-    """Return whether a member gets new entries and no commits, as from a leader without a majority."""
+    """Return whether a member's log grows without any commits, as happens when its leader has no majority."""
     waiting = list(takewhile(lambda status: status.uncommitted, unchanged_statuses(statuses, "commit_index")))
     has_lasted = _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS)
     return has_lasted and waiting[0].uncommitted > waiting[-1].uncommitted
 
 
 def is_stuck_leader(evidence: Evidence, node: str) -> bool:
-    """Return whether `node` is a leader whose commit index has stopped rising although it has entries to commit."""
+    """Return whether `node` is a leader whose commit index has stalled although it has entries to commit."""
     unchanged = unchanged_statuses(statuses_of(evidence, node), "commit_index")
     if not unchanged or unchanged[0].role is not Role.LEADER or unchanged[0].commit_index is None:
         return False
 
     commit_index = unchanged[0].commit_index
-    # After a snapshot, the log of a Go gateway's node begins at 1 again. It commits nothing until the log has caught up
+    # After a snapshot, a Go node's log index restarts at 1. It commits nothing until the log has caught up
     # with the old commit index (wire.md §9).
     if unchanged[0].has_log_restarted:
         return True
@@ -307,10 +300,7 @@ def is_stuck_leader(evidence: Evidence, node: str) -> bool:
 
 
 def has_waiting(evidence: Evidence, node: str) -> bool:
-    """Return whether the member has entries to commit or to apply, or its clients' writes wait or fail.
-
-    `node` is a node ID, as in the keys of `ClusterState.members`.
-    """
+    """Return whether the member has uncommitted or unapplied entries, or pending or failed client writes."""
     measurements = evidence.measurements(node)
     if measurements and (measurements[-1].pending or measurements[-1].failed):
         return True

@@ -1,6 +1,7 @@
-"""Which guessed outages does nothing support afterwards? Only the gateways may have been down.
+"""Retract unconfirmed outages, and restore them if evidence arrives later.
 
-The nodes can also have been frozen, so a withdrawal does not say that writes worked.
+A suspected outage may have affected only the gateways. The nodes may also have been frozen, however, so a retraction
+does not imply that writes worked.
 """
 
 from typing import Final
@@ -16,18 +17,18 @@ from helios_protocol.timestamps import NS
 
 _MAX_WITHDRAWN: Final = 100
 _RETURN_NS: Final = 12 * NS
-"""A node that is back can commit before the monitor has found it. We chose two attempts to connect, 5 s apart."""
+"""Time allowed for reconnecting to a recovered node, which may already be committing: two attempts, 5 s apart."""
 
 
 def withdraw_guesses(
     state: ClusterState, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict
 ) -> ClusterState:
-    """Move the guesses that nothing supports from `state.outages` to `state.withdrawn_outages`.
+    """Move suspected outages without supporting evidence from `state.outages` to `state.withdrawn_outages`.
 
-    Only the outages of open incidents count, because a closed incident never changes.
+    Only outages in open incidents are considered, because closed incidents are immutable.
 
     Args:
-        state: Has the result of `update_outages`.
+        state: The state containing the result of `update_outages`.
         evidence: The valid reports.
         leadership: The result of `find_leadership`.
         verdict: The result of `evaluate_writes`.
@@ -36,7 +37,7 @@ def withdraw_guesses(
     def is_unsupported(outage: Outage) -> bool:
         has_election = outage.is_leaderless or not _has_same_leader(outage, evidence, leadership)
         if has_election or _has_restart(outage, state):
-            return False  # more than a gateway has failed
+            return False  # not just a gateway failure
         return _has_committed_while_silent(outage, evidence, verdict) or _have_all_kept_running(outage, evidence)
 
     outages = (outage for incident in state.open_incidents for outage in incident.outages)
@@ -52,7 +53,10 @@ def withdraw_guesses(
 
 
 def restore_guesses(state: ClusterState) -> ClusterState:
-    """Move back the withdrawn outages that a restart supports after all: nodes can return before their gateways."""
+    """Restore withdrawn outages that a newly detected restart supports.
+
+    A restart may be detected late, because nodes can recover before their gateways do.
+    """
     withdrawn = (outage for incident in state.open_incidents for outage in incident.withdrawn_outages)
     restored = [outage for outage in withdrawn if outage in state.withdrawn_outages and _has_restart(outage, state)]
     if not restored:
@@ -66,7 +70,7 @@ def restore_guesses(state: ClusterState) -> ClusterState:
 
 def _has_restart(outage: Outage, state: ClusterState) -> bool:
     starts = filter(None, (observer.report.started_ns for observer in state.observers.values()))
-    # An uptime has whole seconds.
+    # Uptimes have one-second resolution.
     return any(outage.began_ns.earliest < started.value <= (outage.ended_ns or 0) + NS for started in starts)
 
 
@@ -81,7 +85,7 @@ def _has_same_leader(outage: Outage, evidence: Evidence, leadership: Leadership)
 
 
 def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: WriteVerdict) -> bool:
-    """Return whether a commit has ended the outage, while the silence that suggested it goes on."""
+    """Return whether a commit ended the outage even though the same members are still unresponsive."""
     is_same_silence = 0 < verdict.silent_ns <= outage.lasted_until_ns
     has_committed = any(advance.at_ns > outage.lasted_until_ns for advance in evidence.state.writes.advances)
     would_be_back = evidence.now_ns - (outage.ended_ns or 0) >= _RETURN_NS
@@ -89,13 +93,13 @@ def _has_committed_while_silent(outage: Outage, evidence: Evidence, verdict: Wri
 
 
 def _have_all_kept_running(outage: Outage, evidence: Evidence) -> bool:
-    """Return whether the cluster was idle, and each watched voter still has the process that it had before."""
+    """Return whether the cluster was idle and every monitored voter is known not to have restarted."""
     if outage.certainty is not Certainty.SUSPECTED:
         return False
 
     lost_members = (member for member in evidence.state.health.members.values() if member.is_lost)
     long_before_ns = outage.began_ns.earliest - STABLE_NS
-    # The cluster had its quorum without these, so they say nothing about the outage.
+    # Ignore members that were lost long before the outage, since the cluster had a quorum without them.
     long_lost = {member.id for member in lost_members if (member.since_ns or 0) < long_before_ns}
     watched_voters = filter(evidence.is_watched, evidence.voters - long_lost)
     return all(_has_kept_running(node, outage, evidence) for node in watched_voters)

@@ -1,7 +1,7 @@
-"""Which members do not respond to the monitor? That only counts if no server reports on its peers.
+"""Detect unresponsive nodes when no peer reports are available.
 
-It is then the only sign of a dead member. The words must leave open whether the node or only its gateway is down.
-A gateway that sends errors in place of statuses is no sign of its node either.
+Silence is then the only symptom of a dead member. Messages must not claim that the node is down, since it may be just
+its gateway. A gateway that sends errors instead of statuses also counts as silent.
 """
 
 from typing import Final
@@ -13,14 +13,14 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_protocol.timestamps import NS
 
 _MARGIN_NS: Final = 5 * NS // 2
-"""The monitor connects again within 2 s, and then knows whether only its token had expired."""
+"""Grace period for a reconnect, which happens within 2 s and rules out an expired token."""
 
 
 def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
-    """Return the server of each watched member that does not respond while others report, by node id.
+    """Return the observers of members that are unresponsive while others are reporting, keyed by node ID.
 
-    A server names its member only when it responds. So the members that have never reported count only if there are at
-    least as many silent servers without a name, of which each gets the one that was lost last.
+    A server's node ID is unknown until it responds. Members that have never reported are therefore included only if
+    there are at least as many unidentified silent servers, and are all mapped to the most recently lost one.
     """
     if evidence.has_peer_reports or not evidence.valid_observers:
         return {}
@@ -34,9 +34,10 @@ def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
 
 
 def due_for_retry(state: ClusterState) -> list[str]:
-    """Return the names of the gateways that did not answer about a status period ago, while others report.
+    """Return the names of unresponsive gateways that are due for another connection attempt.
 
-    Unless a leader reports on them, nothing but another attempt would reveal their return.
+    Retries are due about once per status period while other gateways are reporting. Without a peer report from the
+    leader, this is the only way to detect recovery.
     """
     if all(observer.freshness.is_stale for observer in state.active_observers):
         return []
@@ -57,18 +58,18 @@ def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
     if observer.is_excused or not observer.gone_ns or evidence.now_ns - (last_ns or 0) <= observer.valid_ns:
         return False
     if last_ns is None and observer.capabilities.lists_servers:
-        return False  # the monitor has found this address by itself, and may never be able to reach it
+        return False  # an automatically discovered address may never be reachable from here
 
     period_ns = observer.capabilities.status_period_ns
     blind_until_ns = (state.blind_spans[-1].until_ns or evidence.now_ns) if state.blind_spans else 0
     if observer.connection.failure is Cause.REFUSED:
-        # By then, each of the others has reported again, which shows what the loss means for writes.
+        # Wait until the other members have reported again, so that the impact on writes is known.
         return evidence.now_ns > max(observer.gone_ns, blind_until_ns + _MARGIN_NS) + period_ns
 
     watched_ns = max(blind_until_ns, awake_since_ns(state)) + period_ns
     if observer.answers_without_status:
         return evidence.now_ns > watched_ns + _MARGIN_NS
 
-    # If the monitor has lost its own network, or has slept, the others are just as silent.
+    # Require traffic from another member, to rule out a local network failure or suspend.
     others_ns = max(other.traffic.last_ns or 0 for other in evidence.valid_observers.values())
     return others_ns > max(observer.gone_ns, watched_ns) + _MARGIN_NS

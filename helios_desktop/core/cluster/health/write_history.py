@@ -1,4 +1,4 @@
-"""Keeps the `WriteHistory`: when writes were seen, when a leader had its majority, and when writes were slow."""
+"""Update the `WriteHistory` with observed writes, leader majority contact and periods of slow writes."""
 
 from typing import Final
 
@@ -12,7 +12,7 @@ from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_report import Sourced
 from helios_protocol.timestamps import NS, EpochNs
 
-_SLOWNESS_KEPT_NS: Final = 600 * NS  # our choice: many of the periods in which etcd measures its round trips
+_SLOWNESS_KEPT_NS: Final = 600 * NS  # heuristic: spans many of etcd's round-trip measurement intervals
 
 
 def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
@@ -20,10 +20,10 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
 
     Args:
         history: The cluster's write history so far.
-        observer: The state of one server, to which its new status was already applied.
+        observer: The observer with its new status already applied.
 
     Returns:
-        An updated copy; `history` itself if the status does not exceed `history.highest`.
+        An updated copy, or `history` itself if the status does not exceed `history.highest`.
     """
     latest = observer.report.status
     if latest is None:
@@ -42,13 +42,13 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
         or observer.connection.is_catching_up
         or observer.freshness.steady_ns == latest.at_ns
     ):
-        return replace(history, highest=highest, since_ns=latest.at_ns)  # it is unknown when these were written
+        return replace(history, highest=highest, since_ns=latest.at_ns)  # the time of these writes is unknown
 
     advances = history.advances
     term = status.term or 0
     if advances and status.has_leader is False:
-        term = advances[-1].term  # what a candidate reports was committed before its term
-    # That a member was behind does not show that the others wrote nothing.
+        term = advances[-1].term  # a candidate's entries were committed in an earlier term
+    # If this member was lagging, the writes may predate its previous status.
     is_behind = (previous.progress or 0) < history.highest.value
     after_ns = min(previous.after_ns, history.highest.at_ns) if is_behind else previous.after_ns
     advance = WriteProgress(term, after_ns, status.at_ns, progress)
@@ -60,19 +60,19 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
 
 
 def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
-    """Return `history` with `led_ns` advanced to the leader's last proved contact with a majority.
+    """Return `history` with `led_ns` advanced to the leader's last confirmed contact with a majority.
 
     Args:
         history: The `ClusterState.writes` so far.
         evidence: The valid reports.
-        leader: The leader's id. With None, or without a valid status of the leader, `history` is returned unchanged.
+        leader: The leader's ID. If it is None or the leader has no valid status, `history` is returned unchanged.
     """
     status = evidence.status(leader or "")
     contacts = evidence.contacts(leader or "")
     if status is None:
         return history
 
-    # Commits are better evidence than followers, because a follower names a lost leader until its election timeout.
+    # Prefer commits to follower reports, because followers keep reporting a lost leader until their election timeout.
     if evidence.has_peer_reports or is_busy(evidence, history.advances):
         contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters & contacts.keys()]
     else:
@@ -86,9 +86,9 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
 
 
 def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: EpochNs) -> WriteHistory:
-    """Return `history` with its period of slow writes extended to `now_ns` if `verdict` says that they are slow.
+    """Extend the slow-write period in `history` to `now_ns` if writes are currently slow.
 
-    The period is forgotten after ten minutes without slow writes.
+    The period is cleared after ten minutes without slow writes.
     """
     if verdict.writes is Writes.SLOW:
         return replace(history, slowed_ns=history.slowed_ns or now_ns, slow_ns=now_ns)

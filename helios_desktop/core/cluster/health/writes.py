@@ -1,7 +1,8 @@
-"""Do writes work? This is the only place that decides it: `_Facts` names what is known, and `_VERDICTS` concludes.
+"""Determine whether the cluster can process writes. Single source of truth for write availability.
 
-Having a leader does not prove that they work, and neither does a rising commit index of etcd, which also counts
-entries that are refused. The evidence is `MemberStatus.progress`, and the `signs` of each member.
+The `_VERDICTS` decision table is evaluated against `_Facts`. Having a leader does not imply that writes work, and
+neither does an advancing etcd commit index, which also counts rejected entries. The evidence is `MemberStatus.progress`
+and each member's symptoms (see `symptoms.py`).
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -29,24 +30,24 @@ from helios_desktop.core.model.member_report import Measurement, Role
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
-_MIN_IDLE_NS: Final = 5 * NS  # our choice: a shorter pause is not worth a mention, even if the usual one is unknown
+_MIN_IDLE_NS: Final = 5 * NS  # heuristic: shorter pauses are not worth reporting, even without a baseline
 _SUSPICIOUS_NS: Final = 600 * NS
-"""For this long after regular writes end, "idle" needs proof that nothing waits. We chose a round number."""
-KEPT_ADVANCES: Final = 9  # our choice: enough to estimate the usual gap between writes
-_MOSTLY: Final = 0.5  # our choice: a link is late if at least half of the requests fail
+"""Period after regular writes stop in which "idle" requires evidence that none are pending (a round number)."""
+KEPT_ADVANCES: Final = 9  # heuristic: enough to estimate the usual gap between writes
+_MOSTLY: Final = 0.5  # heuristic: a link is late if at least half of the requests fail
 _UNKNOWN: Final = "It is unknown whether writes work."
 
 
 class WriteVerdict(Struct, frozen=True, gc=False):
-    """Whether writes work, and why not.
+    """Result of the write availability evaluation.
 
     Attributes:
-        name: The row of `_VERDICTS` that holds, such as "no_quorum".
-        writes: The state of writes.
-        text: The verdict as a sentence for the user.
-        blocked: The members that can apply no write, each with a phrase such as `has no leader`.
-        troubled: If writes are slow: the members that take part, but whose clients' writes wait or fail.
-        silent_ns: Since when the members that do not respond to the monitor leave no quorum; 0 if they do not.
+        name: The name of the matching `_VERDICTS` row, such as "no_quorum".
+        writes: The write status.
+        text: The user-facing message.
+        blocked: Members that cannot apply writes, mapped to a reason such as `has no leader`.
+        troubled: Participating members whose client writes are delayed or failing. Only set if writes are slow.
+        silent_ns: The time at which unresponsive members left the cluster without a quorum, or 0.
     """
 
     name: str = "unknown"
@@ -58,32 +59,32 @@ class WriteVerdict(Struct, frozen=True, gc=False):
 
     @property
     def is_blocked_here(self) -> bool:
-        """Whether writes look blocked from this monitor, without proof that the whole cluster is affected.
+        """Whether writes appear blocked to this monitor, without confirmation that the whole cluster is affected.
 
         Either all responding members are blocked while the others could form a quorum, or no write has been
-        seen since an outage began.
+        seen since an outage started.
         """
         return self.name in ("blocked_here", "still_blocked")
 
     @property
     def is_probably_stopped(self) -> bool:
-        """Whether the members that do not respond to the monitor leave no quorum, and nothing was committed since."""
+        """Whether too many members are unresponsive for a quorum, and nothing has been committed since."""
         return self.name == "silent_quorum"
 
     @property
     def is_refused(self) -> bool:
-        """Whether writes are stopped because an alarm refuses them."""
+        """Whether writes are rejected because of an active alarm."""
         return self.name == "refused"
 
 
 class _Facts:
-    """What is known about writes at one time.
+    """Inputs to the write availability decision table.
 
     Attributes:
-        quiet_ns: The time since the last write was seen.
-        active: The members that report, take part and do not lack a leader.
-        responding: The voters that send a status or metrics.
-        claimants: The members that report that they lead.
+        quiet_ns: Time since the last observed write.
+        active: Reporting members that are neither lost nor leaderless.
+        responding: Voters with a current status or metrics.
+        claimants: Members that claim to be the leader.
     """
 
     def __init__(self, evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> None:
@@ -103,18 +104,18 @@ class _Facts:
             node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)
         ]
 
-    # What stops writes
+    # Conditions that stop writes
 
     @property
     def has_alarm(self) -> bool:
-        """The latest status has an alarm."""
+        """Whether the latest status reports an alarm."""
         statuses = filter(None, map(self.evidence.status, self.evidence.valid_observers))
         latest = max(statuses, key=lambda status: status.at_ns, default=None)
         return latest is not None and bool(latest.alarms)
 
     @cached_property
     def untroubled_measurements(self) -> Mapping[str, Sequence[Measurement]]:
-        """The last measurements of the voters, if a quorum runs, with a leader, and no write has failed; or none."""
+        """Recent measurements by voter. Empty unless a quorum is measured, has a leader and has no failed writes."""
         evidence = self.evidence
         by_voter = {}
         for node in evidence.voters:
@@ -130,7 +131,10 @@ class _Facts:
 
     @cached_property
     def slow_syncers(self) -> tuple[str, ...]:
-        """The voters with slow syncs, if each quorum has one. Their statuses wait too, so only syncs show progress."""
+        """Voters with slow log syncs, or an empty tuple if a quorum can be formed without them.
+
+        Their statuses are delayed too, so syncs are the only evidence of progress.
+        """
         slow = tuple(
             node for node in sorted_names(self.untroubled_measurements) if symptoms.has_slow_syncs(self.evidence, node)
         )
@@ -138,7 +142,7 @@ class _Facts:
 
     @cached_property
     def is_too_early_to_tell(self) -> bool:
-        """One or two writes wait, and not for long. Only their end tells a slow disk from one that hangs."""
+        """Whether one or two writes have only just started waiting, so the disk may be slow rather than hung."""
 
         def has_begun_to_wait(measurements: Sequence[Measurement]) -> bool:
             has_waited_throughout = all(measurement.pending and measurement.since_ns for measurement in measurements)
@@ -150,7 +154,7 @@ class _Facts:
 
     @property
     def leader_is_stuck(self) -> bool:
-        """The leader gets no responses, or commits nothing although a majority responds."""
+        """Whether the leader gets no responses, or commits nothing although a majority responds."""
         evidence = self.evidence
         leader = self.leadership.leader or ""
         is_stuck = symptoms.is_stuck_leader(evidence, leader) and bool(evidence.can_commit(leader))
@@ -158,12 +162,12 @@ class _Facts:
 
     @property
     def quorum_is_blocked(self) -> bool:
-        """So many voters are blocked that the others are no quorum."""
+        """Whether so many voters are blocked that the rest cannot form a quorum."""
         return self.evidence.lacks_quorum_without(len(self.blocked.keys() & self.evidence.voters))
 
     @property
     def election_fails(self) -> bool:
-        """There is no leader, and that has lasted longer than a normal election."""
+        """Whether the cluster has been leaderless for longer than a normal election."""
         if self.leadership.exists is not False:
             return False
         evidence = self.evidence
@@ -172,15 +176,15 @@ class _Facts:
 
     @cached_property
     def all_seen_are_blocked(self) -> bool:
-        """Each voter that responds is blocked, and no write has been seen for a while, nor in the last statuses."""
+        """Whether every responding voter is blocked and no write has been observed recently."""
         is_quiet = self.quiet_ns > self.evidence.paced(symptoms.STOPPED_NS) and not self.is_too_early_to_tell
         return is_quiet and not self.wrote_just_now and bool(self.responding) and self.responding <= self.blocked.keys()
 
     @property
     def outage_goes_on(self) -> bool:
-        """An outage has lasted, and nothing shows its end: no write, no leader, and no member that follows for long.
+        """Whether a sustained outage shows no evidence of recovery: no write, leader or stable follower.
 
-        A Go node that starts, or that has voted, is a follower until its election timeout.
+        The follower role alone is not enough: a Go node holds it for an election timeout after starting or voting.
         """
         evidence = self.evidence
         outage = evidence.last_outage
@@ -194,7 +198,7 @@ class _Facts:
 
     @property
     def quorum_is_lost(self) -> bool:
-        """So many voters are lost that the others are no quorum, and no leader was seen to commit without them."""
+        """Whether too many voters are lost for a quorum, and no leader has been seen to commit without them."""
         evidence = self.evidence
         lost = sum(self.members[node].is_lost for node in self.evidence.voters)
         has_committed = self.silent_quorum_ns and commits.has_committed_since(evidence, self.silent_quorum_ns)
@@ -203,9 +207,9 @@ class _Facts:
 
     @cached_property
     def silent_quorum_ns(self) -> int:
-        """Since when silent members leave no quorum, together with those that cannot write; 0 if they do not."""
+        """Time at which unresponsive and blocked members together left the cluster without a quorum, or 0."""
         evidence = self.evidence
-        # Members with an unknown role may have a vote or not. Either way of counting can lack a quorum.
+        # Members with an unrecognized role may or may not vote, so check the quorum both ways.
         certain_voters = evidence.voters - evidence.with_other_role
         return max(map(self._silent_quorum_ns, (evidence.voters, certain_voters)))
 
@@ -215,7 +219,7 @@ class _Facts:
         if not losses_ns:
             return 0
 
-        # Without a leader, a member can be blocked by just an election.
+        # Without a leader, members may be blocked merely by an election.
         blocked = {} if self.leadership.exists is False else self.blocked
         others = (member for member in members if not member.silence)
         stuck_nodes = [member.id for member in others if member.is_lost or member.id in blocked]
@@ -226,13 +230,13 @@ class _Facts:
 
     @property
     def quorum_is_silent(self) -> bool:
-        """Silent members leave no quorum, and nothing was committed since, or a busy cluster no longer commits."""
+        """Whether too many members are unresponsive for a quorum, and commits have stopped."""
         evidence = self.evidence
         since_ns = self.silent_quorum_ns
         if not since_ns:
             return False
 
-        # An election needs a quorum too, and the first commit can take until the next status.
+        # A recent election implies a quorum, and the first commit may not appear until the next status.
         leader = evidence.valid_observers.get(self.leadership.leader or "")
         role = None if leader is None else leader.report.role
         if role is not None and evidence.now_ns - role.at_ns < evidence.cut_off_ns:
@@ -242,11 +246,11 @@ class _Facts:
             return False
         return commits.have_commits_ended(evidence) or not commits.has_committed_since(evidence, since_ns)
 
-    # Why the last writes may prove nothing
+    # Conditions that make recent writes inconclusive
 
     @property
     def stalled_since(self) -> bool:
-        """A stall came after the last write, and is recent, or a leader is still blocked."""
+        """Whether writes have stalled since the last one, and either the stall is recent or a leader is blocked."""
         evidence = self.evidence
         advances = self.history.advances
         outage = evidence.last_outage
@@ -262,7 +266,7 @@ class _Facts:
 
     @property
     def index_has_fallen(self) -> bool:
-        """All members have reported less progress since the last write."""
+        """Whether every member's revision or commit index has regressed since the last write."""
         highest = self.history.highest
         statuses = list(filter(None, map(self.evidence.status, self.evidence.valid_observers)))
         if highest is None or not statuses:
@@ -273,7 +277,7 @@ class _Facts:
 
     @property
     def ended_with_leader(self) -> bool:
-        """The leader's status is overdue, and no write of a busy cluster is known to have come after its last one."""
+        """Whether the leader's status is overdue, and all recent writes may predate its failure."""
         leader = self.leadership.leader or ""
         observer = self.evidence.observers.get(leader)
         if observer is None or observer.freshness.last_status_ns is None or leader in self.evidence.valid_observers:
@@ -284,7 +288,7 @@ class _Facts:
 
     @property
     def leader_has_gone(self) -> bool:
-        """The last leader is no longer known to lead, and the recent writes can all have been its last ones."""
+        """Whether the leader is now unknown, and all recent writes may have come from the previous leader."""
         last = self.evidence.last_leadership
         if last is None or self.leadership.leader is not None or self.quiet_ns > commits.MAX_GAP_NS:
             return False
@@ -295,31 +299,31 @@ class _Facts:
 
     @property
     def is_connecting(self) -> bool:
-        """The first attempt to reach some member has not ended."""
+        """Whether the first connection attempt to any member is still pending."""
         return self.evidence.is_connecting()
 
     @property
     def is_warming_up(self) -> bool:
-        """The monitor has just connected, and what waits on the members is not known yet."""
+        """Whether the monitor connected too recently to know about pending writes."""
         evidence = self.evidence
-        # A member that is connected next would begin the wait again, after a moment of "Healthy".
+        # Wait for pending connections, or the next member would restart the warm-up after briefly showing "Healthy".
         is_measured = all(len(evidence.measurements(node)) > 1 for node in evidence.valid_observers)
         if not evidence.capabilities.reports_measurements or (is_measured and not self.is_connecting):
             return False
         steady_ns = min(observer.freshness.steady_ns or 0 for observer in evidence.valid_observers.values())
         return evidence.now_ns - steady_ns < evidence.paced(symptoms.WARM_UP_NS)
 
-    # What shows that writes work
+    # Evidence that writes work
 
     @cached_property
     def is_led(self) -> bool:
-        """There is a leader, and it does not report that it lacks a majority."""
+        """Whether there is a leader that has not reported losing its majority."""
         leaders = [self.leadership.leader] if self.leadership.leader else self.claimants
         return bool(self.leadership.exists) and all(self.evidence.can_commit(node) is not False for node in leaders)
 
     @property
     def sees_only_followers(self) -> bool:
-        """The last write was in the latest term, and only followers that name no leader report from that term."""
+        """Whether the last write was in the latest term, reported only by followers that never name their leader."""
         observers = self.evidence.valid_observers.values()
         term = max(observer.report.present_term or 0 for observer in observers)
         advances = self.history.advances
@@ -333,18 +337,18 @@ class _Facts:
 
     @cached_property
     def wrote_just_now(self) -> bool:
-        """The last statuses showed a write. Without a leader, that is evidence only for a moment."""
+        """Whether the latest statuses showed a write. This evidence expires sooner if there is no leader."""
         period_ns = self.evidence.capabilities.status_period_ns if self.is_led else 0
         return self.quiet_ns <= period_ns + self.evidence.paced(2 * NS) and not self.has_paused
 
     @cached_property
     def has_paused(self) -> bool:
-        """The cluster was busy, and a status shows that it has stopped committing."""
+        """Whether a previously busy cluster has stopped committing."""
         return commits.have_commits_ended(self.evidence)
 
     @cached_property
     def troubled(self) -> tuple[str, ...]:
-        """The members that make writes wait or fail."""
+        """Members that are causing writes to be delayed or to fail."""
         evidence = self.evidence
         leader = self.leadership.leader
         if leader and symptoms.is_starved(evidence, leader):
@@ -359,7 +363,7 @@ class _Facts:
 
     @property
     def nothing_waits(self) -> bool:
-        """Members take part, and have reported that no write waits."""
+        """Whether there are active members, and none of them is blocked or has pending writes."""
         evidence = self.evidence
         active = self.active
         has_just_connected = all(len(symptoms.statuses_of(evidence, node)) < 2 for node in active)
@@ -369,19 +373,20 @@ class _Facts:
 
     @cached_property
     def usual_pause_ns(self) -> int:
-        """The longest of the last pauses between writes; 0 if there are too few."""
+        """Longest recent pause between writes, or 0 if there are too few samples."""
         return commits.usual_pause_ns(self.evidence)
 
     @property
     def wrote_on_time(self) -> bool:
-        """The next write is not overdue."""
+        """Whether the last write is recent enough that the next is not yet overdue."""
         return self.quiet_ns <= max(self.evidence.capabilities.status_period_ns, self.usual_pause_ns) + 2 * NS
 
     @property
     def awaits_quorum(self) -> bool:
-        """Writes were probably stopped by silent members, and a quorum has not reported since.
+        """Whether unresponsive members caused a probable outage, and a quorum has not reported since.
 
-        Silence also stops counting while the monitor reconnects, or if an address is removed. Neither is a recovery.
+        Members also stop counting as unresponsive during a reconnect or when their address is removed. Neither is a
+        recovery.
         """
         evidence = self.evidence
         outages = evidence.state.outages
@@ -390,12 +395,12 @@ class _Facts:
 
     @property
     def wrote_as_usual(self) -> bool:
-        """The last write is within three usual pauses, so that a write every few seconds does not flicker."""
+        """Whether the last write was within three typical pauses, which prevents flapping under infrequent writes."""
         return self.quiet_ns <= min(max(3 * self.usual_pause_ns, self.evidence.paced(_MIN_IDLE_NS)), commits.MAX_GAP_NS)
 
     @property
     def paused_unmeasured(self) -> bool:
-        """Regular writes have ended lately, and the metrics that would show pending ones are missing."""
+        """Whether regular writes stopped recently, and there are no metrics to show whether any are pending."""
         evidence = self.evidence
         is_history_full = len(self.history.advances) == KEPT_ADVANCES
         was_regular = is_history_full and self.usual_pause_ns and self.quiet_ns <= _SUSPICIOUS_NS
@@ -404,7 +409,7 @@ class _Facts:
 
     @property
     def quiet_text(self) -> str:
-        """For how long no write has been seen, as a sentence."""
+        """User-facing message with the time since the last observed write."""
         evidence = self.evidence
         seen_ns = idle_ns(evidence.state)
         is_pause_seen = self.has_paused and seen_ns == self.quiet_ns
@@ -413,19 +418,19 @@ class _Facts:
 
 
 def idle_ns(state: ClusterState) -> int:
-    """Return for how long statuses have arrived without showing a write."""
+    """Return the duration for which the cluster has been monitored without any write."""
     wrote_ns = state.writes.advances[-1].at_ns if state.writes.advances else 0
     blind_ns = (state.blind_spans[-1].until_ns or state.now_ns) if state.blind_spans else 0
     return state.now_ns - max(state.writes.since_ns, wrote_ns, blind_ns, status_resumed_ns(state))
 
 
 def idle_text(state: ClusterState) -> str:
-    """Return `idle_ns` as a sentence."""
+    """Format the cluster's idle time as a user-facing message."""
     return f"No writes for {age_text(idle_ns(state))}."
 
 
 class _Row(NamedTuple):
-    """A verdict. Its text can contain the sentence `{quiet}`, and the `{age}` of the last write."""
+    """One row of the decision table. `text` may contain `{quiet}` (the idle message) and `{age}` (the idle time)."""
 
     name: str
     holds: Callable[[_Facts], object]
@@ -466,11 +471,11 @@ _VERDICTS: Final = (
     _Row("quorum_unconfirmed", lambda f: f.awaits_quorum, Writes.UNKNOWN),
     _Row("idle", lambda _facts: True, Writes.IDLE),
 )
-"""The first row that holds is the verdict."""
+"""Write availability decision table. The first matching row wins."""
 
 
 def evaluate_writes(evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> WriteVerdict:
-    """Decide whether writes work, are slow, stopped or idle, or whether that is unknown.
+    """Classify writes as working, slow, stopped, idle or unknown.
 
     Args:
         evidence: The valid reports.
@@ -505,7 +510,7 @@ def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, Mem
 
 
 def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the active voters whose metrics and statuses show that writes wait or fail."""
+    """Return the active voters whose metrics and statuses show that writes are delayed or failing."""
     unblocked = [node for node in active if node not in blocked]
     writers = unblocked or active
     are_all_slow = all(
@@ -517,7 +522,7 @@ def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[s
     if evidence.state.outages:
         ended_ns = evidence.state.outages[-1].ended_ns or evidence.now_ns
         if evidence.now_ns - ended_ns < evidence.paced(symptoms.REQUEST_TIMEOUT_NS):
-            return ()  # what fails now was sent during the outage
+            return ()  # current failures are requests sent during the outage
 
     nodes = tuple(
         node for node in active if symptoms.piles_up(evidence, node) or symptoms.keeps_failing(evidence, node)
@@ -525,7 +530,7 @@ def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[s
     if nodes or symptoms.waiting_s(evidence, active) < symptoms.slow_wait_s(evidence):
         return nodes
 
-    # Writes that wait on one member until they time out raise the average, but say nothing about the other members.
+    # Writes that time out on one member raise the average without implicating the other members.
     failing_nodes = tuple(node for node in active if symptoms.measured_twice(evidence, node, "failed"))
     others = [node for node in active if node not in failing_nodes]
     do_others_wait = any(measurement.pending for node in others for measurement in evidence.measurements(node)[-2:])
