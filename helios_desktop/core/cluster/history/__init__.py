@@ -1,1 +1,1 @@
-"""The past in memory, for graphs and timeline: series of values, periods of roles, and the latest events."""
+"""In-memory history for the graphs and the timeline: time series, role intervals and recent events."""

@@ -1,4 +1,4 @@
-"""Which custom metrics have a history, and its samples. The state has the present values of all metrics."""
+"""Record time series for a bounded subset of custom metrics. Current values of all metrics are in the state."""
 
 import math
 from collections.abc import Collection, Mapping, Sequence
@@ -25,16 +25,16 @@ from helios_protocol.messages import Metric
 from helios_protocol.timestamps import NS
 
 MAX_NAMES: Final = 64
-"""This many metrics have a history at a time, each with all its nodes."""
+"""Maximum number of metric names tracked at once. Each is tracked on all nodes."""
 _MAX_LINES: Final = 7 * MAX_NAMES
-"""A cluster of more than seven nodes gets fewer names."""
+"""Maximum number of metric and node combinations. Clusters with more than seven nodes track fewer names."""
 _IDLE_S: Final = 300.0
-"""A metric that has changed within this time is never evicted for another changing metric, which prevents thrashing."""
+"""Time a metric must be unchanged before a changing metric can evict it, which prevents thrashing."""
 _RESENT: Final = " resent"
 
 
 def history_limit(state: ClusterState) -> int:
-    """Return how many custom metrics of a cluster can have a history at a time."""
+    """Return the maximum number of custom metrics that can be tracked for this cluster."""
     return min(MAX_NAMES, _MAX_LINES // max(1, len(state.members)))
 
 
@@ -44,14 +44,14 @@ def names_with_history(store: SeriesStore) -> set[str]:
 
 
 def choose_metrics(store: SeriesStore, state: ClusterState, names: Collection[str]) -> None:
-    """Give these metrics a history from their last message on. If there is no room, others lose theirs."""
+    """Start tracking the given metrics from their latest values, evicting other metrics if necessary."""
     if names != store.chosen_metrics:
         store.chosen_metrics = names
         _sample(store, state, ())
 
 
 def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState, observer: ObserverState) -> None:
-    """Add the samples that a server has sent between two states, and end its values that no longer hold."""
+    """Record the metric samples that a server sent between two states, and end its stale series."""
     old_observer = before.observers.get(observer.name) or ObserverState(observer.name)
     is_sent = observer.report.metrics is not old_observer.report.metrics
     if is_sent and not observer.connection.is_catching_up:
@@ -70,7 +70,7 @@ def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
         if earlier is not None and is_sent:
             valid_s = valid_for_s(after.now_ns - earlier.at_ns)
         elif is_sent and latest is not None and not latest.metric.observations:
-            continue  # its sum was compared with that of another connection or process
+            continue  # the previous sum came from a different connection or process
         else:
             valid_s = MEAN_VALID_S
         key = SeriesKey("mean", name, "value", observer.name)
@@ -80,7 +80,7 @@ def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
 def _admit_changed(
     store: SeriesStore, before: ClusterState, old_metrics: Mapping[str, Metric], new_metrics: Mapping[str, Metric]
 ) -> None:
-    """Give metrics that have just changed a history, evicting the constant metrics first and then the idle ones."""
+    """Start tracking metrics that have just changed, evicting constant metrics first and then idle ones."""
     names = names_with_history(store)
     changed_names = [
         name for name, metric in new_metrics.items() if name in old_metrics and metric.value != old_metrics[name].value
@@ -139,7 +139,7 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
     metrics = present_metrics(state, observer)
     kinds = {name: metric_kind(metrics[name]) for name in sorted(names) if name in metrics}
     for key, series in store.of_kinds(*METRIC_KINDS):
-        required_kind = "counter" if key.kind == "mean" else key.kind  # a histogram counts as a counter
+        required_kind = "counter" if key.kind == "mean" else key.kind  # histograms are treated as counters
         if key.observer == observer.name and kinds.get(key.name) != required_kind:
             series.end(state.now_ns / NS)
 
@@ -164,7 +164,7 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
 
 
 def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
-    """Keep one delay for all counters of a server, and only when it changes, so that it takes little room."""
+    """Record a server's transit delay. To save space, it is shared by all counters and stored only on change."""
     key = SeriesKey("delay", "", "value", observer.name)
     delay_s = round(observer.metrics_clock.delay_ns / NS, 3)
     history = store.get(key)
@@ -175,13 +175,13 @@ def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState,
 def _add_total(
     store: SeriesStore, state: ClusterState, observer: ObserverState, key: SeriesKey, total: SentMetric
 ) -> None:
-    """Add a sample of a counter. A total that was sent again has an unknown age, so it gets a segment of its own."""
+    """Record a counter sample. A resent value has an unknown age, so it gets its own segment."""
     is_resent = total.at_ns == observer.resent_ns
     history = store.get(key)
     if history is not None and history.is_lasting:
         if is_resent and history.last_value == total.metric.value:
             return
-        # After a long pause, the age no longer matters, and the first error of the day must have its rate.
+        # After a long pause the unknown age is negligible, and a rare increment, such as a first error, needs a rate.
         if total.at_ns / NS - history.last_s > MAX_VALID_S:
             history.origin = history.origin.removesuffix(_RESENT)
     source = _RESENT if is_resent else ""
@@ -189,7 +189,7 @@ def _add_total(
 
 
 def _drop_oldest(store: SeriesStore, names: set[str], limit: int) -> None:
-    """Keep the history of only `limit` metrics that have ended, because a server can invent names without end."""
+    """Evict all but the `limit` most recently ended metrics, since a server can send unlimited distinct names."""
     ended = sorted((series.last_s, key) for key, series in store.of_kinds(*METRIC_KINDS) if key.name not in names)
     newest_first = dict.fromkeys(key.name for _last_s, key in reversed(ended))
     recent_names = set(islice(newest_first, limit))

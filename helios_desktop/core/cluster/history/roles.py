@@ -1,7 +1,7 @@
-"""Which role each node had at what time, and which node was leader.
+"""Derive role and leadership intervals from the cluster state.
 
-The state has a `RoleSpan` for each change of the view. The functions here return periods with a start and an end. A
-period counts as time with a leader, or without one, only if that is proved. The rest is unknown.
+The state records a `RoleSpan` at each change; this module converts spans into intervals with a start and an end. An
+interval is marked as having a leader, or as leaderless, only if that is confirmed. All other time is unknown.
 """
 
 from bisect import bisect_right
@@ -24,8 +24,8 @@ class RoleInterval(Struct, frozen=True, gc=False):
 
     Attributes:
         role: The node's Raft role.
-        term: The node's own term; None if unknown.
-        until_ns: The end; the current time if the period lasts.
+        term: The node's own term, or None if unknown.
+        until_ns: The end time, or the current time if ongoing.
         reachability: The node's `MemberHealth.reachability` during the period.
     """
 
@@ -40,13 +40,13 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
     """A period with one leader, without a leader, or with an unknown leader.
 
     Attributes:
-        leader: None if there was no leader, or the leader is unknown.
+        leader: The leader's ID, or None if there was no leader or it is unknown.
         term: The leader's term, if known.
-        until_ns: The end; the time of the state if the period lasts.
-        is_known: False if it is unknown whether there was a leader, or which.
-        outage: If there was no leader, the outage of which this is the certain part. Its `text` is the duration to
-            show.
-        is_blind: The leader is unknown because no server sent a status.
+        until_ns: The end time, or `state.now_ns` if ongoing.
+        is_known: Whether the leader, or the absence of one, is confirmed.
+        outage: For a leaderless period, the outage whose confirmed part it covers. Its `text` is the duration to
+            display.
+        is_blind: Whether the leader is unknown because no server sent a status.
     """
 
     leader: str | None
@@ -59,7 +59,7 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
 
 
 def role_intervals(spans: Spans, now_ns: EpochNs) -> tuple[RoleInterval, ...]:
-    """Return the roles of one node, oldest first, without the periods in which it was not a member.
+    """Return a node's role intervals, oldest first, excluding periods in which it was not a member.
 
     Args:
         spans: The node's entry in `ClusterState.role_spans`.
@@ -74,9 +74,9 @@ def role_intervals(spans: Spans, now_ns: EpochNs) -> tuple[RoleInterval, ...]:
 
 
 def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
-    """Return the leaders until `state.now_ns`, oldest first, with the periods without one and the unknown ones.
+    """Return the leadership history up to `state.now_ns`, oldest first, including leaderless and unknown periods.
 
-    The uncertain ends of an outage are unknown: a leader may have led for a while before a server reported it.
+    The uncertain edges of an outage count as unknown, since a leader may have existed before any server reported it.
     """
 
     def end_ns(until_ns: int | None) -> int:
@@ -96,15 +96,15 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
         for leadership in state.leaderships
     ]
 
-    # A leader's span ends when the monitor notices it, which can be after the outage began.
-    # But a leader that committed nothing for seconds was still the leader.
+    # Outages take precedence, because a leadership span only ends once the monitor notices the loss. The exception is a
+    # leader that kept its role while committing nothing.
     fully_leaderless = [interval for interval in leaderless if interval.outage and not interval.outage.had_leader]
     uncertain = list(_uncertain_ends(leaderless, with_leader, state.now_ns))
     return _flatten([blind, fully_leaderless, uncertain, with_leader, leaderless], state)
 
 
 def _flatten(layers: Sequence[Sequence[LeadershipInterval]], state: ClusterState) -> tuple[LeadershipInterval, ...]:
-    """Return consecutive intervals. At each time, the first layer with an interval wins; without any, it is unknown."""
+    """Merge layers into consecutive intervals. Earlier layers take precedence, and uncovered time is unknown."""
     edges_ns = {edge_ns for interval in chain(*layers) for edge_ns in (interval.since_ns, interval.until_ns)}
     first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
     unknown = LeadershipInterval(None, None, 0, 0, is_known=False)
@@ -125,7 +125,7 @@ def _flatten(layers: Sequence[Sequence[LeadershipInterval]], state: ClusterState
 
 
 def leadership_at(state: ClusterState, at_ns: int) -> LeadershipInterval | None:
-    """Return the entry of `leadership_intervals` that contains a time; None if the state does not reach that time."""
+    """Return the leadership interval containing `at_ns`, or None if the state does not cover that time."""
     leadership_count = bisect_right(state.leaderships, at_ns, key=lambda span: span.since_ns)
     outage_count = bisect_right(state.outages, at_ns, key=lambda outage: outage.began_ns.earliest)
     if not leadership_count:
@@ -140,7 +140,7 @@ def leadership_at(state: ClusterState, at_ns: int) -> LeadershipInterval | None:
 def _uncertain_ends(
     leaderless: Sequence[LeadershipInterval], with_leader: Sequence[LeadershipInterval], now_ns: int
 ) -> Iterator[LeadershipInterval]:
-    """Yield the times after the certain part of each outage in which the old leader was not yet seen to be gone."""
+    """Yield unknown intervals from the end of each outage's confirmed part until the leader loss was detected."""
     for interval in leaderless:
         old = _interval_at(with_leader, interval.until_ns)
         if old is not None and old.since_ns < interval.since_ns and interval.outage is not None:
@@ -149,7 +149,7 @@ def _uncertain_ends(
 
 
 def kept_since_ns(state: ClusterState) -> EpochNs | None:
-    """Return the time from which the state's leaderships, blind spans and outages are complete.
+    """Return the time from which the state's leaderships, no-data spans and outages are complete.
 
     Returns:
         None if none of these lists has reached `MAX_SPANS`, so nothing was dropped.
@@ -170,6 +170,6 @@ def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> Leaders
 
 
 def unknown_ns(state: ClusterState, since_ns: EpochNs, until_ns: EpochNs) -> int:
-    """Return for how long between `since_ns` and `until_ns` the leader was unknown because no server sent a status."""
+    """Return the total time between `since_ns` and `until_ns` in which the leader was unknown for lack of data."""
     blind = (interval for interval in leadership_intervals(state) if interval.is_blind)
     return sum(max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns)) for interval in blind)

@@ -1,4 +1,4 @@
-"""Which samples each observation adds to the graphs, and which values it ends."""
+"""Derive graph samples from observations, and end series whose values are no longer current."""
 
 import math
 from collections.abc import Iterator
@@ -27,7 +27,10 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
 _CATCH_UP_NS: Final = 300 * NS
-"""For this long, a node below a commit index that was reported is catching up. After a loss of data, it never will."""
+"""Time for which a node below a previously reported commit index counts as catching up.
+
+The limit is needed because the node may never catch up after a data loss.
+"""
 _REGULAR: Final[tuple[SeriesKind, ...]] = ("rpc", "peer", "round_trip", "commit_rate", "measured")
 
 
@@ -77,7 +80,7 @@ def _add_reported(
     observer: ObserverState,
     observation: Observation,
 ) -> None:
-    """Add the samples of what is new in an observer's report."""
+    """Record samples for the changed parts of an observer's report."""
     last_latency = None if old_observer is None else old_observer.report.latency
     last_status = None if old_observer is None else old_observer.report.status
     latency = observer.report.latency
@@ -92,7 +95,7 @@ def _add_reported(
 
     is_leader = observer.node is not None and observer.node == state.health.leader
     if state.health.leader is None and health_without_status(state) is not None:
-        is_leader = observer.report.has_role(Role.LEADER)  # the view names none without statuses
+        is_leader = observer.report.has_role(Role.LEADER)  # without statuses, `health.leader` is never set
     key_observer = "" if is_leader else _follower_key_observer(state, observer)
     if key_observer is None:
         return
@@ -120,7 +123,7 @@ def _add_latency(
 ) -> None:
     for kind, name, rpc, stats in _new_statistics(*old_and_new):
         if stats is None or not stats.count:
-            continue  # statistics of no RPC at all are not a measurement
+            continue  # no RPCs were measured
         values: tuple[tuple[Stat, float | None], ...] = (
             ("p50", stats.p50_value_ms),
             ("p90", stats.p90_value_ms),
@@ -136,13 +139,13 @@ def _add_latency(
 
 
 def _follow_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
-    """Sample the latency without percentiles, which is that of one server at a time."""
+    """Sample min/avg/max latency for servers without percentiles, using one server at a time."""
     old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
     latency = None if observer is None else observer.report.latency
     is_new = latency is not None and (old_observer is None or latency is not old_observer.report.latency)
     if observation.kind is Kind.FRAME and not is_new:
-        return  # the next tick ends what this message has ended
+        return  # any series that this message invalidates is ended on the next tick
 
     reporter = _find_range_reporter(after)
     reported_latency = None if reporter is None else reporter.report.latency
@@ -175,7 +178,7 @@ def _add_ranges(store: SeriesStore, state: ClusterState, old_observer: ObserverS
         add(SeriesKey("rpc_range", rpc, "max"), stats.max_value_ms)
         mean_ms = observer.interval_means.get(rpc, IntervalMean()).mean_ms
         if mean_ms is not None:
-            # The interval runs from call to call, so that the line is unbroken even if most messages have no call.
+            # Measure the interval between RPCs, so that the line stays continuous even if most messages report none.
             called_ns = old_observer.interval_means.get(rpc, IntervalMean()).called_ns or state.now_ns
             valid_s = valid_for_s(state.now_ns - called_ns)
             add(SeriesKey("rpc_range", rpc, "interval mean"), mean_ms, valid_s)
@@ -187,13 +190,13 @@ def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> 
         if node.lag is None or node.lag_ns is None:
             continue
         if old_node is None or old_node.lag_ns != node.lag_ns:
-            # Each leader measures by its own log.
+            # Lag is relative to the leader's log, so a new leader starts a new segment.
             key = SeriesKey("lag", node.id, "value")
             store.append(key, node.lag, after, observer=None, at_ns=node.lag_ns, source=str(after.health.leader))
 
 
 def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
-    """Add a sample to the graphs of the rules. Followers have these series as well."""
+    """Record a sample for each rule-defined graph. These series exist for followers too."""
     if not observer.report.measurements:
         return
 
@@ -217,11 +220,11 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
     commits = last.value - first.value
     passed_ns = last.sent_ns - first.sent_ns
     longest_ns = 3 * max(STATUS_PERIOD_NS, after.capabilities.status_period_ns, _last_interval_ns(before))
-    # The index falls if the node restarted.
+    # The index can decrease after a restart.
     if commits < 0 or not is_rate_interval(after, passed_ns) or passed_ns > longest_ns:
         return
 
-    # A leader finds all that was committed in one step (Raft paper §8). Below that, it has begun a new log.
+    # A leader learns the full commit index in one step (Raft paper §8), so a lower index means a new log.
     reached_index = last.value if after.report.has_role(Role.LEADER) else math.inf
     is_behind = first.value < _highest_commit_before(state, first.at_ns) <= reached_index
     is_learning = first.value == 0 or first.is_starting or _has_rejoined(before, after)
@@ -233,25 +236,25 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
-    """Return how long a value holds whose server reports less often than a series expects; otherwise None."""
+    """Return the validity in seconds of a value from an infrequently reporting server, or None for the default."""
     return valid_for_s(interval_ns) if interval_ns > 2 * STATUS_PERIOD_NS else None
 
 
 def _last_interval_ns(observer: ObserverState) -> int:
-    """Return the time between a server's last two statuses; 0 if it has not sent two."""
+    """Return the interval between a server's last two statuses, or 0 if it has sent fewer than two."""
     statuses = observer.report.statuses
     return statuses[-1].at_ns - statuses[-2].at_ns if len(statuses) > 1 else 0
 
 
 def _highest_commit_before(state: ClusterState, at_ns: int) -> int:
-    """Return the highest commit index that was reported shortly before a time. Reaching it commits nothing new."""
+    """Return the highest commit index reported shortly before `at_ns`. Progress up to that index is only catch-up."""
     statuses = (status for observer in state.observers.values() for status in observer.report.statuses)
     recent_statuses = (status for status in statuses if NS < at_ns - status.at_ns < _CATCH_UP_NS)
     return max((status.commit_index or 0 for status in recent_statuses), default=0)
 
 
 def _has_rejoined(before: ObserverState, after: ObserverState) -> bool:
-    """Return whether a follower was away at its previous status. It then learns of all commits that it has missed."""
+    """Return whether a follower has just rejoined, in which case its commit index jumps as it catches up."""
     if after.report.has_role(Role.LEADER) or not before.report.statuses:
         return False
     previous = before.report.statuses[-1]
@@ -267,8 +270,8 @@ def _add_term(store: SeriesStore, state: ClusterState, now_ns: int) -> None:
 def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None]]:
     """Yield kind, name, RPC and statistics for each series that has a new measurement.
 
-    Percentiles are those of the last 100 RPCs, however old these are. So a gateway repeats them for as long as a peer
-    does not respond, and those of votes until the next election.
+    Percentiles cover the last 100 RPCs regardless of age. A gateway therefore repeats stale values while a peer is
+    unresponsive, and repeats vote latencies until the next election.
     """
     old_peers = before.peers or {}
     peers = after.peers or {}
@@ -286,7 +289,7 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
         if peer.append_entries is not None and peer.append_entries.count:
             yield "peer", name, "", peer.append_entries
         else:
-            # The Go gateway's status has only this mix of all kinds of RPC (wire.md §3.1).
+            # The Go gateway's status only has an aggregate over all RPC types (wire.md §3.1).
             yield "peer", name, ALL_RPCS, peer.aggregated
         old = old_peers.get(name, peer)
         if old.request_vote not in (None, peer.request_vote):
@@ -296,13 +299,13 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
 
 
 def _ranges(observer: ObserverState) -> dict[str, Stats]:
-    """Return the last latency that a server has sent for each kind of RPC, if it has no percentiles."""
+    """Return a server's latest latency statistics for the RPC types that have no percentiles."""
     by_rpc = stats_by_rpc(observer.report.latency)
     return {name: stats for name, stats in by_rpc.items() if stats.count and stats.p99_value_ms is None}
 
 
 def _find_range_reporter(state: ClusterState) -> ObserverState | None:
-    """Return the server whose latency ranges are drawn at present: the leader's, or else any that has some."""
+    """Select the server whose latency ranges are plotted, preferring the leader."""
     off_ns = last_off_ns(state, Topic.LATENCY)
 
     def has_ranges(observer: ObserverState) -> bool:
@@ -327,7 +330,7 @@ def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
 
 
 def _find_stand_in(state: ClusterState) -> ObserverState | None:
-    """Return the server whose commits are drawn while the leader reports none: the first one that is current."""
+    """Return the first server with a current status, used for the commit rate while the leader is not reporting."""
     for observer in state.observers.values():
         if not observer.freshness.is_stale and not observer.report.stopped:
             return observer
@@ -335,7 +338,7 @@ def _find_stand_in(state: ClusterState) -> ObserverState | None:
 
 
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
-    """Return `SeriesKey.observer` for the values of a follower; None if the leader reports better ones."""
+    """Return the `SeriesKey.observer` for a follower's samples, or None to skip them in favour of the leader's."""
     has_leader = any(
         other.node is not None and other.node == state.health.leader and not other.freshness.is_stale
         for other in state.observers.values()

@@ -1,4 +1,4 @@
-"""The values over time that one line of a graph shows. Each sample comes from a message, and none is repeated."""
+"""Bounded time series backing one graph line. Every sample comes from a message and is stored only once."""
 
 import math
 from array import array
@@ -17,23 +17,23 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
 CAPACITY: Final = 14_400
-"""A series keeps this many samples: four hours at one per second."""
+"""Maximum number of samples per series: four hours at one sample per second."""
 ROUND_TRIP_VALID_S: Final = 45.0
-"""etcd publishes the round trip to a peer only every 30 s."""
+"""Validity period of a peer round-trip time, which etcd publishes only every 30 s."""
 MEAN_VALID_S: Final = 45.0
-"""A histogram whose values are not pushed is polled every 30 s."""
+"""Validity period of a histogram mean. Histograms that are not pushed are polled every 30 s."""
 MIN_VALID_S: Final = 1.5 * STATUS_PERIOD_S
-"""A mean or a rate is current for at least this long."""
+"""Minimum validity period of a mean or rate."""
 VALID_INTERVALS: Final = 1.5
-"""A mean or a rate is current for this many times the interval that it covers. By then, the next one is overdue."""
+"""Validity period of a mean or rate as a multiple of its interval, after which the next value is overdue."""
 MAX_VALID_S: Final = 90.0
-"""A longer interval was a pause, and says nothing about when the next value is due."""
+"""Maximum validity period of a mean or rate. Longer intervals are pauses, and do not predict the next value."""
 _MISSED_PERIODS: Final = 3
 _MAX_VALUE: Final = 1e200
-"""Beyond this, the ticks of an axis or a sum could become infinite."""
+"""Upper bound on sample magnitude, so that axis ticks and sums cannot overflow."""
 _STORED_DTYPE: Final = "<f8"
 SAMPLE_BYTES: Final = 16
-"""A sample is a time and a value."""
+"""Size of one sample: a float64 time and a float64 value."""
 
 Array = npt.NDArray[np.float64]
 Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value", "interval mean"]
@@ -54,7 +54,7 @@ SeriesKind = Literal[
 ]
 ALL_RPCS: Final = "all RPCs"
 RANGE_STATS: Final[tuple[Stat, ...]] = ("avg", "min", "max")
-"""The guide's `latency` message has these for each kind of RPC. It does not say which period they cover."""
+"""Per-RPC statistics in the Helios `latency` message. The protocol does not specify which period they cover."""
 TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "rpc": Topic.LATENCY,
     "rpc_range": Topic.LATENCY,
@@ -64,25 +64,31 @@ TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "term": Topic.STATUS,
     **dict.fromkeys(METRIC_KINDS, Topic.CUSTOM_METRICS),
 }
-"""Each kind of series needs this subscription. While it is turned off, the series gets no samples."""
+"""Topic required by each series kind. No samples are recorded while the topic is turned off."""
 
 
 class SeriesKey(Struct, frozen=True, order=True):
-    """What a series shows.
+    """Identifier of a time series.
 
     Attributes:
-        kind: "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
-            "lag" in entries, and "term" is the highest one known. "gauge" and "counter" are custom metrics as reported;
-            graphs show how fast a counter grows. "measured" is the graph of a rule. "rpc_range" has the `RANGE_STATS`
-            in milliseconds, from a server without percentiles; "interval mean" is added while "avg" is proved to be a
-            total. "mean" is `Metric.mean` of a histogram. "sender" holds while the node `name` is the one
-            that sends the "rpc_range" series. "delay" is `SenderClock.delay_ns` of the custom metrics, in seconds.
-        name: The kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or "".
-        stat: The statistic, such as "p99"; "value" if there is only one.
-        observer: The server that reported the values; "" if they come from the cluster's leader, whichever node that
-            was.
-        rpc: The kind of RPC that a "peer" series measures. "" means AppendEntries, and `ALL_RPCS` means that the server
-            reports only one latency for all kinds together.
+        kind: The measured quantity:
+
+            - "rpc", "peer", "round_trip": latency in milliseconds.
+            - "commit_rate": entries per second.
+            - "lag": replication lag in entries.
+            - "term": the highest known term.
+            - "gauge", "counter": custom metrics as reported. Counters are plotted as rates.
+            - "mean": a histogram's `Metric.mean`.
+            - "measured": a rule-defined graph.
+            - "rpc_range": `RANGE_STATS` in milliseconds, from a server without percentiles. Includes "interval mean"
+              while "avg" is confirmed to be cumulative.
+            - "sender": marks the periods in which node `name` supplies the "rpc_range" series.
+            - "delay": the custom metrics' `SenderClock.delay_ns`, in seconds.
+        name: The RPC type (such as `append_entries`), peer ID, metric name or `Graph.key`, or "".
+        stat: The statistic, such as "p99", or "value" if there is only one.
+        observer: The reporting server, or "" for whichever node was leader at the time.
+        rpc: The RPC type of a "peer" series. "" means AppendEntries, and `ALL_RPCS` means that the server only reports
+            an aggregate over all types.
     """
 
     kind: SeriesKind
@@ -93,7 +99,7 @@ class SeriesKey(Struct, frozen=True, order=True):
 
     @property
     def is_state(self) -> bool:
-        """Whether the line is drawn for as long as a value holds. A mean or a rate is about the time before it."""
+        """Whether each value applies until the next sample, unlike means and rates, which cover the preceding time."""
         return self.kind == "gauge" or (self.kind == "rpc_range" and self.stat in RANGE_STATS)
 
     @property
@@ -103,7 +109,7 @@ class SeriesKey(Struct, frozen=True, order=True):
 
 
 class Sampled(Protocol):
-    """Values over time, oldest first: a `Series`, or values computed from one."""
+    """Read-only time series interface, implemented by `Series` and by series derived from one."""
 
     @property
     def times_s(self) -> Array:
@@ -119,23 +125,23 @@ class Sampled(Protocol):
 
     @property
     def ends_s(self) -> Mapping[float, float]:
-        """Maps the time of the last sample of a segment to the time until which it holds; infinity while it lasts.
+        """Expiry time of each segment's last sample, keyed by the sample's time. Infinity while still current.
 
-        Values that are sent regularly have no entry, and hold until the next one is overdue.
+        Periodic values have no entry, and expire when the next sample is overdue.
         """
 
 
 class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The latest samples of a series, as a checkpoint stores them.
+    """Serializable form of a series' latest samples, as stored in a checkpoint.
 
     Attributes:
         times: Seconds since the Unix epoch as little-endian 64-bit floats, oldest first.
         values: One value per time, in the same encoding.
         breaks_s: The times of the samples that come after a gap.
-        period_s: The usual time between two samples. With `origin`, it decides whether the next sample begins a new
+        period_s: The typical sampling interval. Used with `origin` to decide whether the next sample starts a new
             segment.
         origin: The `origin` that was passed to `Series.append` with the last sample.
-        ends_s: As in `Sampled`. A later tail overrides an entry, and can begin with the same samples again.
+        ends_s: See `Sampled.ends_s`. Later tails override these entries, and may repeat samples.
     """
 
     times: bytes
@@ -146,12 +152,12 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
     ends_s: dict[float, float] = {}
 
     def split(self, time_s: float, known: "SeriesTail | None") -> "tuple[SeriesTail, SeriesTail]":
-        """Return the samples before `time_s`, and the remaining samples.
+        """Split the tail into the samples before `time_s` and the rest.
 
         Args:
             time_s: Seconds since the Unix epoch.
-            known: Decides about the samples at exactly `time_s`. If `known` has n samples at that time, the first n go
-                into the earlier part. With None, all go into the later part.
+            known: Tiebreaker for samples at exactly `time_s`. If `known` has n samples at that time, the first n go
+                into the earlier part. If None, all go into the later part.
 
         Raises:
             ValueError: The bytes are not floats.
@@ -169,7 +175,7 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         earlier_breaks_s = [break_s for break_s in self.breaks_s if break_s < first_s]
         later_breaks_s = self.breaks_s[len(earlier_breaks_s) :]
 
-        # The later part must know a value that holds into it.
+        # Repeat the last earlier sample in the later part, since its value may still be current.
         start = cut - 1 if self.ends_s and cut else cut
         return (
             replace(self, times=times[:cut].tobytes(), values=values[:cut].tobytes(), breaks_s=earlier_breaks_s),
@@ -201,7 +207,7 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
 
     Args:
         tails: The tails, oldest first.
-        limit: Keep only this many of the newest samples; 0 keeps all.
+        limit: The number of most recent samples to keep, or 0 for all.
 
     Returns:
         The times in seconds since the Unix epoch, the values, and the `breaks_s` and `ends_s` of these samples.
@@ -214,7 +220,8 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
     if not (0 < len(times) == len(values) and np.isfinite(times).all() and (np.abs(values) < _MAX_VALUE).all()):
         raise ValueError("samples are invalid")
 
-    # The tail at a cut was folded without the samples before it, so it can have one that `append` would have ignored.
+    # A tail at a cut was replayed without the earlier samples, so it may contain an out-of-order sample that `append`
+    # would have ignored.
     in_order = times == np.maximum.accumulate(times)
     times = times[in_order]
     values = values[in_order]
@@ -225,29 +232,29 @@ def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array
     if not ends_s:
         return times, values, breaks_s, {}
 
-    # A later tail can begin with the same samples again.
+    # Deduplicate samples that a later tail repeats.
     is_last_copy = np.diff(times, append=np.inf) > 0
     times = times[is_last_copy]
     values = values[is_last_copy]
 
-    # Only the last sample of each segment keeps its end.
+    # Only the last sample of each segment keeps its expiry time.
     last_indices = np.searchsorted(times, [*breaks_s, np.inf]) - 1
     lasts_s = times[last_indices].tolist()
     return times, values, breaks_s, {at_s: ends_s[at_s] for at_s in sorted(lasts_s) if at_s in ends_s}
 
 
 class Series:
-    """The latest `CAPACITY` samples, oldest first. Times never fall, and every value is a finite number."""
+    """Time series of up to `CAPACITY` samples, with non-decreasing times and finite values."""
 
     __slots__ = ("_breaks_s", "_limit", "_period_s", "_times", "_values", "ends_s", "last_s", "origin", "version")
 
     def __init__(self) -> None:
         self.version = 0
-        """This number grows with each sample, and with each change of `ends_s`."""
+        """Counter that is incremented for each new sample and each change to `ends_s`."""
         self.ends_s: dict[float, float] = {}
-        """As in `Sampled`."""
+        """Expiry time of each segment's last sample. See `Sampled.ends_s`."""
         self.last_s = -math.inf
-        """The time of the latest sample; minus infinity before the first."""
+        """Time of the latest sample, or negative infinity if the series is empty."""
         self.origin = ""
 
         self._limit = CAPACITY
@@ -281,18 +288,18 @@ class Series:
 
     @property
     def breaks_s(self) -> Array:
-        """The times (seconds since the Unix epoch) of the samples after a gap. Draw no line to these samples."""
+        """Unix times of the samples that follow a gap. No line should be drawn to these samples."""
         return np.array(self._breaks_s)
 
     @property
     def is_lasting(self) -> bool:
-        """Whether the last value is a state that has not ended."""
+        """Whether the last value remains current until it is replaced or `end` is called."""
         return self.ends_s.get(self.last_s) == math.inf
 
     def tail(self, since_version: int) -> SeriesTail:
-        """Return the samples added since `version` was `since_version`, as far as they are kept; 0 returns all.
+        """Return the retained samples added since `since_version`. Pass 0 for all samples.
 
-        The last sample is always included, so that a reader who begins with this tail knows a value that lasts.
+        The last sample is always included, so that a reader starting from this tail knows the current value.
         """
         count = min(max(1, self.version - since_version), len(self))
         times = self.times_s[len(self) - count :]
@@ -334,15 +341,15 @@ class Series:
     def append(
         self, time_s: float, value: float, *, origin: str, is_after_gap: bool, valid_s: float | None = None
     ) -> None:
-        """Add a sample. It begins a new segment after a gap, if the last value has ended, or if `origin` changes.
+        """Add a sample, starting a new segment after a gap, an expired value or a change of `origin`.
 
         Args:
             time_s: Seconds since the Unix epoch. A sample older than the last one is ignored.
             value: The sample is ignored if this is NaN, infinite or too large to plot.
             origin: Any label for the reporter, such as "node1". It is compared with the previous sample's label.
-            is_after_gap: Data is known to be missing since the last sample.
-            valid_s: How long the value holds: infinity for a state, until `end` is called. None for a value that is
-                sent regularly, and ends after three missed periods.
+            is_after_gap: Whether data is known to be missing since the last sample.
+            valid_s: The value's validity period. Use infinity to keep it current until `end` is called, or None for a
+                periodic value, which expires after three missed periods.
         """
         passed_s = time_s - self.last_s
         # Not `passed_s < 0`, because every comparison with NaN is false.
@@ -381,14 +388,14 @@ class Series:
         self.version += 1
 
     def end(self, time_s: float) -> None:
-        """Let the last value hold no longer than until `time_s`, in seconds since the Unix epoch."""
+        """Expire the last value at `time_s` (seconds since the Unix epoch), unless it already expires earlier."""
         overdue_s = self.last_s + _MISSED_PERIODS * self._period_s
         if time_s < self.ends_s.get(self.last_s, overdue_s):
             self.ends_s[self.last_s] = time_s
             self.version += 1
 
     def resume(self) -> None:
-        """Undo `end` for a state that has proved to be unchanged."""
+        """Undo `end`, for a value that turns out to be still current."""
         if not self.is_lasting:
             self.ends_s[self.last_s] = math.inf
             self.version += 1
@@ -420,21 +427,21 @@ class Series:
 
 
 def range_rpcs(keys: Iterable[SeriesKey]) -> list[str]:
-    """Return the kinds of RPC that have "rpc_range" series, AppendEntries first."""
+    """Return the RPC types that have "rpc_range" series, AppendEntries first."""
     rpcs = {key.name for key in keys if key.kind == "rpc_range"}
     return sorted(rpcs, key=lambda rpc: (not is_heartbeat(rpc), rpc))
 
 
 def is_heartbeat(rpc: str) -> bool:
-    """Return whether this kind of RPC is AppendEntries, however the gateway spells it."""
+    """Return whether an RPC type is AppendEntries, however the gateway spells it."""
     return "append" in rpc.lower()
 
 
 def metric_kind(metric: Metric) -> SeriesKind:
-    """Return "counter" for a metric that only grows, as the count of a histogram does; otherwise "gauge"."""
+    """Return "counter" for a monotonic metric, including a histogram's count, and "gauge" otherwise."""
     return "counter" if metric.type == "counter" or metric.is_distribution else "gauge"
 
 
 def valid_for_s(interval_ns: int) -> float:
-    """Return for how many seconds a mean or a rate is current, given the length of the interval that it covers."""
+    """Return the validity period in seconds of a mean or rate computed over `interval_ns`."""
     return min(max(MIN_VALID_S, VALID_INTERVALS * interval_ns / NS), MAX_VALID_S)

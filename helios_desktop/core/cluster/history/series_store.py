@@ -1,4 +1,4 @@
-"""All series of one cluster, by key. Each checkpoint stores the samples since the last one as bytes."""
+"""In-memory store for a cluster's time series, with incremental serialization for checkpoints."""
 
 import math
 from collections import defaultdict, deque
@@ -23,21 +23,24 @@ from helios_protocol.messages import MAX_TEXT
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_SERIES: Final = 2_000
-"""A cluster has at most this many series, because a server can invent a new peer with each message."""
+"""Maximum number of series per cluster, since an untrusted server could report a new peer in every message."""
 MAX_BYTES: Final = 32 * 1024 * 1024
-"""This limits a cluster's samples. With many series, each keeps fewer, but all since the last checkpoint."""
+"""Memory budget for a cluster's samples.
+
+With many series, each keeps fewer samples, but still all those added since the last checkpoint.
+"""
 _MAX_CHECKED_GAPS: Final = 64
 _FROM_THE_LEADER: Final = ("rpc", "peer")
 
 
 class SeriesStore:
-    """The time series for one cluster's graphs, such as latency and lag, in memory by `SeriesKey`.
+    """Collection of a cluster's time series, such as latency and lag, keyed by `SeriesKey`.
 
-    `add_samples` fills it, and `get` returns a series.
+    Populated by `add_samples`.
 
     Attributes:
-        chosen_metrics: The names of the custom metrics that the user has chosen. They are the first to get a history.
-        removed: The last sample of each series that was dropped, so that the next checkpoint still has its end.
+        chosen_metrics: Names of the custom metrics that the user selected, which are tracked in preference to others.
+        removed: Last sample of each evicted series, kept so that the next checkpoint can record where it ended.
     """
 
     def __init__(self) -> None:
@@ -57,7 +60,7 @@ class SeriesStore:
         return [(key, self._series[key]) for key in sorted(self._series)]
 
     def get(self, key: SeriesKey) -> Series | None:
-        """Return the series; None before its first sample."""
+        """Return the series for `key`, or None if it has no samples yet."""
         return self._series.get(key)
 
     def put(self, key: SeriesKey, series: Series) -> None:
@@ -70,11 +73,11 @@ class SeriesStore:
         return [item for kind in kinds for item in self._by_kind[kind].items()]
 
     def remove(self, key: SeriesKey) -> None:
-        """Drop a series from memory. The checkpoints keep what they have of it."""
+        """Evict a series from memory. Samples already written to checkpoints are unaffected."""
         series = self._series.pop(key)
         if len(series):
             self.removed.append((key, series.tail(series.version)))
-        # If the key returns, `new_samples` must find a higher version than it has stored.
+        # If the series is recreated, its version must exceed the one that `new_samples` last stored.
         self._first_version = max(self._first_version, series.version)
         del self._by_kind[key.kind][key]
 
@@ -102,12 +105,12 @@ class SeriesStore:
         """Add a sample, unless its topic is turned off.
 
         Args:
-            key: The series, which is created if there is room.
+            key: The series, which is created if capacity allows.
             value: The sample.
-            state: Has the gaps and the subscriptions.
-            observer: The server that reported the value; None for a value of the merged view.
-            at_ns: When its message arrived.
-            source: Where the value comes from, if that can change. A change begins a new segment.
+            state: The cluster state, used to check for gaps and subscriptions.
+            observer: The server that reported the value, or None for a cluster-wide value.
+            at_ns: The message's arrival time.
+            source: An optional label for the value's origin. Changing it starts a new segment.
             valid_s: As for `Series.append`.
         """
         off_ns = last_off_ns(state, TOPICS.get(key.kind))
@@ -130,7 +133,7 @@ class SeriesStore:
 
         interrupted_ns = max(off_ns, 0)
         if key.observer and key.kind in _FROM_THE_LEADER:
-            # A follower's values only stand in while the leader has none.
+            # Follower values are only a fallback, so samples from the leader interrupt this series.
             leader_series = self._series.get(replace(key, observer=""))
             if leader_series is not None:
                 interrupted_ns = max(off_ns, leader_series.last_s * NS)
@@ -141,9 +144,9 @@ class SeriesStore:
 
 
 def _has_gap(state: ClusterState, observer: ObserverState | None, series: Series) -> bool:
-    """Return whether data of the observer, or with None of the merged view, was missing since the last sample."""
+    """Return whether there was a data gap since the last sample. Pass `observer=None` for cluster-wide series."""
     if observer is None:
-        # Only a time without any status is a gap in the merged view.
+        # Cluster-wide series only have a gap if no server sent a status.
         if not state.blind_spans:
             return False
         until_ns = state.blind_spans[-1].until_ns
@@ -156,7 +159,7 @@ def _has_gap(state: ClusterState, observer: ObserverState | None, series: Series
 
 
 def origin_of(observer: ObserverState) -> str:
-    """Return the `Series.origin` of what a server reports. It changes if a load balancer leads to another node."""
+    """Return the `Series.origin` for a server's samples. It changes when a load balancer switches nodes."""
     return f"{observer.name} {observer.node if observer.is_balanced else ''}"
 
 
@@ -171,7 +174,7 @@ _decode: Final = msgspec.msgpack.Decoder(_Samples).decode
 
 
 class SamplesError(ValueError):
-    """Stored graph samples cannot be restored, because the bytes are not a valid result of `new_samples`."""
+    """Raised when stored graph samples are corrupt and cannot be restored."""
 
 
 def versions(store: SeriesStore) -> Versions:
@@ -180,7 +183,7 @@ def versions(store: SeriesStore) -> Versions:
 
 
 def new_samples(store: SeriesStore, since: Versions) -> bytes:
-    """Encode the samples added since an earlier call of `versions`, as far as they are kept, and those that last.
+    """Encode the retained samples added since `versions` was called, plus any values that are still current.
 
     Args:
         store: The cluster's series.
@@ -199,11 +202,11 @@ def new_samples(store: SeriesStore, since: Versions) -> bytes:
 
 
 def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[bytes, bytes]:
-    """Split encoded samples at a time.
+    """Split encoded samples into those before and after `at_ns`.
 
     Args:
         samples: Bytes from `new_samples`.
-        at_ns: The time.
+        at_ns: The time to split at.
         known: Encoded samples. A sample at exactly `at_ns` goes into the first part only if it is among them.
 
     Returns:
@@ -226,7 +229,7 @@ def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[b
 def longest_samples(samples: bytes, others: bytes) -> bytes:
     """Merge two results of `new_samples` that end at the same time, keeping the longer series for each key.
 
-    Of two equally long series, the one in `samples` is kept.
+    On a tie, `samples` takes precedence.
 
     Raises:
         SamplesError: The bytes cannot be decoded.
@@ -261,7 +264,7 @@ def with_leading_gap(samples: bytes, continued: Container[SeriesKey] = ()) -> by
 
     Args:
         samples: Bytes from `new_samples`.
-        continued: The series that get no gap.
+        continued: The keys of series to leave unchanged.
 
     Raises:
         SamplesError: The bytes are not a result of `new_samples`.
@@ -272,7 +275,7 @@ def with_leading_gap(samples: bytes, continued: Container[SeriesKey] = ()) -> by
 
 
 def restore_series(samples: Iterable[bytes]) -> SeriesStore:
-    """Return the series as they were at the last of several successive checkpoints.
+    """Rebuild a series store from the samples of consecutive checkpoints.
 
     Args:
         samples: The `new_samples` of each checkpoint, oldest first.

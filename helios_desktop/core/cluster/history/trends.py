@@ -1,4 +1,4 @@
-"""What follows from a series: when a lag will be gone, and how long samples were missing."""
+"""Time series analysis: catch-up time estimates and gap detection."""
 
 from typing import Final
 
@@ -7,22 +7,22 @@ import numpy as np
 from helios_desktop.core.cluster.history.series import Array, Sampled
 
 TREND_S: Final = 30.0
-"""The trend of a lag is computed from this period, which has six status messages."""
+"""Window for computing the lag trend, covering six status messages."""
 _MIN_TREND_SAMPLES: Final = 3
 _MIN_GAP_S: Final = 5.0
 _STEPS: Final = 10_000
-"""The usual interval between samples is the median of this many of the latest intervals."""
+"""Number of recent intervals used to compute the median sampling interval."""
 
 
 def catch_up_s(lag: Sampled, at_s: float) -> float | None:
-    """Estimate in how many seconds a lag will be zero, if it keeps shrinking as it did in the `TREND_S` before `at_s`.
+    """Estimate the seconds until a member catches up, by extrapolating its lag over the `TREND_S` before `at_s`.
 
     Args:
         lag: A member's lag in entries.
         at_s: Seconds since the Unix epoch. Later samples are ignored.
 
     Returns:
-        The estimate; 0 without a lag; None if the lag does not shrink, or there are too few samples.
+        The estimate, 0 if there is no lag, or None if the lag is not shrinking or there are too few samples.
     """
     since_s = at_s - TREND_S
     breaks_s = lag.breaks_s[lag.breaks_s <= at_s]
@@ -39,7 +39,7 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
     if values[-1] == 0:
         return 0.0
 
-    # The slope of the line that fits the samples best (least squares).
+    # Compute the least-squares slope.
     spread_s = passed_s - passed_s.mean()
     square = float(spread_s @ spread_s)
     slope = float(spread_s @ values) / square if square else 0.0
@@ -47,13 +47,13 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
 
 
 SUMMED_UP_S: Final = 7.5
-"""A sample sums up at most this much time before it: one and a half status periods."""
+"""Maximum time span that one sample represents: one and a half status periods."""
 
 
 def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
-    """Return the length of the longest gap in the samples within a period; 0 if there is no gap.
+    """Return the length of the longest gap in the samples within a period, or 0 if there is no gap.
 
-    A gap is longer than 5 s and than three usual intervals. The time before the first sample does not count.
+    A gap must exceed both 5 s and three median intervals. The time before the first sample does not count.
 
     Args:
         times_s: The times of the samples, sorted, in seconds since the Unix epoch.
@@ -66,7 +66,7 @@ def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
         return 0.0
     usual_step_s = float(np.median(steps_s[-_STEPS:]))
 
-    # The pause after each sample counts only as far as it is within the period.
+    # Clip each interval to the period.
     next_times_s = np.append(times_s[1:], until_s)
     pauses_s = np.minimum(next_times_s, until_s) - np.maximum(times_s, since_s)
     gaps_s = pauses_s[pauses_s > max(_MIN_GAP_S, 3 * usual_step_s)]
