@@ -1,1 +1,1 @@
-"""Incidents: how findings are grouped (`grouping.py`), their titles (`title.py`), and what to do (`advice.py`)."""
+"""Group findings into incidents (`grouping.py`), and generate their titles (`title.py`) and advice (`advice.py`)."""

@@ -1,4 +1,4 @@
-"""What to do about the state of a cluster: the advice of the rules behind its incidents, filled in for its members."""
+"""Generate troubleshooting steps for incidents from the rules' advice templates."""
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -24,19 +24,19 @@ from helios_protocol.timestamps import NS, EpochNs
 MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS
 TimeText = Callable[[EpochNs], str]
-"""Formats a time."""
+"""Function that formats a timestamp for display."""
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: EpochNs | None = None) -> list[Step]:
     """Return the advice for the main fault of an incident, and the first step for each other cause.
 
-    Commands are for a POSIX shell. A command is left out if one of its values is unknown or unusual.
+    Commands are for a POSIX shell. A command is omitted if one of its values is unknown or unusual.
 
     Args:
         incident: An open or a closed incident.
-        state: Supplies the addresses of the members, the votes and the kind of cluster.
-        time_text: Formats a time.
-        over_ns: When the incident ended, or was last seen; None while it lasts.
+        state: The cluster state, which provides member addresses, vote counts and the cluster type.
+        time_text: The timestamp formatter.
+        over_ns: The time at which the incident ended or was last observed, or None if it is ongoing.
     """
     faults = sorted(incident.faults, key=lambda fault: fault.weight, reverse=True)
     by_cause: dict[str, list[Step]] = {}
@@ -53,14 +53,14 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 
 
 def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
-    """Return the members with such a fault. The fault's own member comes first, because the advice has its times."""
+    """Return the members with a similar fault, listing `fault.node` first because the advice uses its times."""
     return sorted(nodes_of(incident.alike(fault)), key=lambda node: node != fault.node)
 
 
 def _fault_steps(
     fault: Fault, nodes: Sequence[str], incident: Incident, state: ClusterState, time_text: TimeText
 ) -> list[Step]:
-    """Return the advice for members with this fault; none for a cause that only another version knows."""
+    """Render the advice for a fault on `nodes`. Return an empty list if this version has no rule for its cause."""
     rule = RULES.get(fault.cause)
     over_ns = fault.until_ns
     if rule is None:
@@ -87,14 +87,14 @@ def _fault_steps(
 
 
 def _for_all_members(advice: list[Step]) -> list[Step]:
-    """Name the other affected members in the first step that is about only one."""
+    """Mention the other affected members in the first step that refers to a single member."""
     first = next((step for step in advice if "{node}" in step.what or "{host}" in step.what), None)
     addition = "Do the same for {others}."
     return [step._replace(why=f"{step.why} {addition}".lstrip()) if step is first else step for step in advice]
 
 
 def _words(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
-    """Return the words with which the templates refer to these members and their peers."""
+    """Return the template variables that describe `nodes` and their peers."""
     hosts = _find_hosts(state)
     node = nodes[0] if nodes else ""
     if not node:
@@ -102,7 +102,7 @@ def _words(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
     elif hosts.get(node, node) == node:
         host = node
     else:
-        host = f"{node} ({hosts[node]})"  # all other views have only the member's name
+        host = f"{node} ({hosts[node]})"  # include the name, which is all that other views show
 
     peer_hosts = [hosts[peer] for peer in state.members if peer not in nodes]
     peers = members_text(peer_hosts) or f"the other {state.noun}s"
@@ -136,12 +136,12 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
     Args:
         state: The current state. If the health is unknown, advice about the connections takes precedence.
-        time_text: Formats a time.
+        time_text: The timestamp formatter.
     """
     if state.health.level is Health.UNKNOWN:
         advice = list(_connection_steps(state))
         if advice:
-            return advice[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
+            return advice[:MAX_STEPS]  # incident diagnoses predate the connection loss
 
     advice = list(quorum_steps(state))
     incidents = sorted(
@@ -157,12 +157,12 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
 
 def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step]:
-    """Return the advice for a member's lasting faults, or else for a high lag; empty without either.
+    """Return the advice for a member's ongoing faults, falling back to advice for high lag, if any.
 
     Args:
-        node: The member's id.
+        node: The member's ID.
         state: The current state.
-        time_text: Formats a time.
+        time_text: The timestamp formatter.
     """
     advice: list[Step] = []
     for incident in state.open_incidents:
@@ -175,7 +175,7 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
 
 
 def _period(since_ns: int, over_ns: int | None) -> str:
-    """Return the options of journalctl for whole minutes around an incident. UTC is the same on each machine."""
+    """Return journalctl time range options for an incident, in whole minutes. UTC makes them work on any host."""
     ends = {"-S": since_ns - _MINUTE_NS}
     if over_ns is not None:
         ends["-U"] = over_ns + _MINUTE_NS
@@ -185,7 +185,7 @@ def _period(since_ns: int, over_ns: int | None) -> str:
 
 
 def quorum_steps(state: ClusterState) -> Iterator[Step]:
-    """Yield a step that says how many lost voters restore the quorum; nothing if none or all of them are needed."""
+    """Yield a step stating how many lost voters must recover for a quorum, if only some of them are needed."""
     votes = state.health.votes
     if votes is None:
         return
@@ -199,7 +199,7 @@ def quorum_steps(state: ClusterState) -> Iterator[Step]:
 
 
 def _connection_steps(state: ClusterState) -> Iterator[Step]:
-    """Yield what to do so that more is known about the cluster."""
+    """Yield steps for fixing failed connections and adding unmonitored members."""
     servers_by_step: dict[str, list[str]] = {}
     for observer in state.active_observers:
         if step := explain(observer.connection.cause, "", observer.server, observer.connection.diagnosis).next_step:
@@ -224,7 +224,7 @@ def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
 
 
 def _find_hosts(state: ClusterState) -> dict[str, str]:
-    """Return the host of each member; its id if several are on one host, like those of the demo."""
+    """Map member IDs to host names, falling back to the ID if members share a host, as in the demo."""
     hosts = {node: host_of(state, node) for node in state.members}
     counts = Counter(hosts.values())
     return {node: host if host and counts[host] == 1 else node for node, host in hosts.items()}

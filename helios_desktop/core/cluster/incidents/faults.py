@@ -1,4 +1,4 @@
-"""Interprets the spans of an incident: which member had which fault, and when. No rule reads the result."""
+"""Derive per-member faults and their time ranges from an incident's spans. Rules never depend on the result."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
@@ -14,23 +14,23 @@ from helios_desktop.core.model.incident import MAX_SPANS, STABLE_NS, EndReason, 
 from helios_desktop.core.model.times import RangeNs
 from helios_protocol.timestamps import NS
 
-# These limits were chosen with random sequences of faults, and checked on recordings of etcd and of the Go server.
+# These thresholds were tuned on random fault sequences, and validated against etcd and Go server recordings.
 JOIN_NS: Final = 3 * NS
-"""Findings this close together describe one event."""
+"""Maximum gap between findings that are treated as one occurrence."""
 FOR_S: Final = 2.9
-"""Trouble is worth an alert after three ticks, which can be a little short. A normal election of etcd takes less."""
+"""Minimum duration of a problem before alerting: three ticks, minus jitter. A normal etcd election is shorter."""
 _FLICKER_S: Final = 1.5
-"""A cause that was found for less time is named only if nothing else is known."""
+"""Duration below which a cause is considered transient, and reported only if there is no other cause."""
 _MEANINGFUL_S: Final = 10
 _MEANINGFUL_SHARE: Final = 0.2
-"""A cause counts if it held for that long, or for this share of the longest other cause of its member at the time."""
+"""Minimum duration of a cause as a fraction of its member's longest concurrent cause, capped at `_MEANINGFUL_S`."""
 _AFTERMATH_NS: Final = 15 * NS
-"""An effect can outlast its cause by this time: the Go server needs up to 7.5 s per election."""
+"""Maximum time by which an effect may outlast its cause. The Go server takes up to 7.5 s per election."""
 _ENDINGS: Final = (EndReason.EXPIRED, EndReason.REMOVED, EndReason.RESTARTED, EndReason.RECOVERED)
 
 
 def runs(spans: Iterable[FindingSpan]) -> list[list[FindingSpan]]:
-    """Sort spans by their start, and split them into groups at each pause of more than `JOIN_NS`."""
+    """Sort spans by start time, and split them into groups at gaps longer than `JOIN_NS`."""
     groups: list[list[FindingSpan]] = []
     end_ns = 0
     for span in sorted(spans, key=lambda span: span.since_ns):
@@ -56,7 +56,7 @@ def covered_ns(periods: Iterable[RangeNs]) -> int:
 
 
 class _Candidate:
-    """A run of spans with the same cause and member."""
+    """Candidate fault: consecutive spans with the same cause and member."""
 
     def __init__(self, spans: Sequence[FindingSpan]) -> None:
         self.spans = spans
@@ -75,7 +75,7 @@ class _Candidate:
         return self.overlap_ns(other) >= -slack_ns
 
     def overlap_ns(self, other: "_Candidate") -> int:
-        """Return the time that both share, which is negative if there is a pause between them."""
+        """Return the length of the overlap with `other`, which is negative if there is a gap between them."""
         return min(self.until_ns, other.until_ns) - max(self.since_ns, other.since_ns)
 
     def explains(self, other: "_Candidate") -> bool:
@@ -83,7 +83,7 @@ class _Candidate:
 
 
 _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
-"""Candidates are cached, because only the last few spans of a long incident change from tick to tick."""
+"""Cached `_Candidate` constructor. Only the last few spans of a long incident change between ticks."""
 
 
 def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
@@ -95,14 +95,14 @@ def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
         spans: The spans of one incident: at least one, and all with a cause in `RULES`.
 
     Returns:
-        At least one fault, in the order in which they began.
+        At least one fault, ordered by start time.
     """
     candidates = list(_candidates(spans))
     causes = [candidate for candidate in candidates if candidate.rule.scope is not Scope.EFFECT]
     effects = [candidate for candidate in candidates if candidate.rule.scope is Scope.EFFECT]
     troubles = _meaningful(causes) + _unexplained(effects, causes)
 
-    # Trouble that another one explains is only a symptom. It belongs to the root with which it shares most time.
+    # A candidate explained by another is a symptom. Assign it to the root cause that it overlaps most.
     explainers = [trouble for trouble in troubles if trouble.rule.explains]
     roots = [trouble for trouble in troubles if not any(other.explains(trouble) for other in explainers)]
     symptoms: dict[_Candidate, list[_Candidate]] = {root: [] for root in roots}
@@ -117,7 +117,7 @@ def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
 
 
 def with_observed_faults(incident: Incident) -> Incident:
-    """Return the incident with the faults that its patterns stand for, such as each restart of a crash loop."""
+    """Return the incident with the individual faults behind its patterns added, such as a crash loop's restarts."""
     patterns = list(filter(is_pattern, incident.faults))
     if not patterns or any(span.cause not in RULES for span in incident.spans):
         return incident
@@ -130,7 +130,7 @@ def with_observed_faults(incident: Incident) -> Incident:
 
 
 def is_pattern(trouble: Fault | FindingSpan) -> bool:
-    """Return `Rule.is_pattern` of its cause; False if this version has no such rule."""
+    """Return whether a fault or span comes from a pattern rule, or False if the rule is unknown."""
     return trouble.cause in RULES and RULES[trouble.cause].is_pattern
 
 
@@ -151,7 +151,7 @@ def _candidates(spans: Sequence[FindingSpan]) -> Iterator[_Candidate]:
 
 
 def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
-    """Leave out guesses, and what a member only seemed to have for a moment."""
+    """Filter out speculative and transient causes."""
     solid_causes = [cause for cause in causes if cause.is_essential or cause.held_s >= _FLICKER_S]
     if not solid_causes:
         solid_causes = causes
@@ -165,7 +165,7 @@ def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
 
 
 def _unexplained(effects: Iterable[_Candidate], causes: list[_Candidate]) -> list[_Candidate]:
-    """Return the effects that follow neither from a cause nor from an effect that ranks before them."""
+    """Return the effects that are not explained by a cause or by a higher-priority effect."""
     without_planned_changes = [cause for cause in causes if cause.node or not cause.rule.is_planned]
     unexplained: list[_Candidate] = []
     for effect in sorted(effects, key=lambda effect: effect.rule.rank):
@@ -189,12 +189,12 @@ def _follows_from(effect: _Candidate, causes: Iterable[_Candidate]) -> bool:
 
 def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterable[_Candidate]) -> Fault:
     spans = [*root.spans, *(span for symptom in symptoms for span in symptom.spans)]
-    first = min(spans, key=lambda span: (span.is_past, span.since_ns))  # what is found afterwards is dated less exactly
+    first = min(spans, key=lambda span: (span.is_past, span.since_ns))  # retroactive findings have less precise times
     last = _last_span(root, spans)
 
     since_ns = first.since_ns
     if first.is_lost:
-        # A member that stays lost keeps the time of its loss, even if the reason changes.
+        # A lost member keeps its original failure time when the cause changes, so start after its previous fault.
         for loss in past_losses:
             if loss.node == root.node and loss.spans[-1].last_ns < first.found_ns:
                 since_ns = max(since_ns, loss.until_ns)
@@ -205,7 +205,7 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
         until_ns = max(since_ns, last.until_ns)
         ending = min((span.ending for span in spans), key=_ENDINGS.index)
 
-    # A cause is described by its peak, and anything else by its latest value.
+    # Report the peak value for causes, and the latest value for everything else.
     if root.rule.scope is Scope.CAUSE:
         measurement = max(root.spans, key=lambda span: (span.value or 0, span.last_ns))
     else:
@@ -229,7 +229,10 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
 
 
 def _last_span(root: _Candidate, spans: Sequence[FindingSpan]) -> FindingSpan:
-    """Return the span with the end of a fault. An uptime dates that better than the monitor's next connection does."""
+    """Return the span that determines a fault's end time.
+
+    Spans based on uptime are preferred, since they are more accurate than the monitor's reconnection time.
+    """
     last = max(spans, key=lambda span: span.until_ns)
     after_ns = max(last.until_ns - STABLE_NS, *(span.since_ns for span in spans))
     for span in root.spans:

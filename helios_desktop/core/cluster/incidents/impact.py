@@ -1,4 +1,4 @@
-"""Keeps the evidence of an incident, and what it meant for the cluster, which is all that its description needs."""
+"""Record an incident's evidence and its impact on writes and leadership, so that the incident is self-contained."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -16,7 +16,7 @@ from helios_protocol.timestamps import NS
 MAX_CLUES: Final = 32
 _MAX_CLUES_PER_CAUSE: Final = 8
 MAX_MESSAGE_LENGTH: Final = 16_000
-"""Longer messages are cut, because each event of an incident has a copy of its messages."""
+"""Length at which evidence messages are truncated, since every incident event contains a copy of them."""
 
 
 def with_clues(incident: Incident, tick: TickFindings) -> Incident:
@@ -55,7 +55,7 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
 def with_leader(incident: Incident, tick: TickFindings) -> Incident:
     """Return the incident with `votes`, `new_leader` and the clues about elections updated from the tick.
 
-    `votes` keeps the lowest number of voters that were left at any tick of the incident.
+    `votes` keeps the minimum number of available voters during the incident.
     """
     facts = tick.facts
     evidence = tick.facts.evidence
@@ -63,7 +63,7 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
     if incident.votes is None or left < incident.votes.left:
         incident = replace(incident, votes=Votes(left, len(evidence.voters), evidence.quorum))
 
-    old_leader = tick.leader_before(incident.since_ns, within_ns=incident.since_ns)  # however long ago
+    old_leader = tick.leader_before(incident.since_ns, within_ns=incident.since_ns)  # no age limit
     new_leader = facts.leadership.leader
     if old_leader and new_leader and incident.nodes and not incident.is_planned:
         incident = replace(incident, new_leader=None if new_leader == old_leader else new_leader)
@@ -71,7 +71,10 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def _with_more(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
-    """Add clues while there is room. A clue replaces a smaller one of its kind and member, but keeps the old time."""
+    """Add clues to an incident, up to the size limits.
+
+    A clue replaces a lower-valued clue of the same kind and member, but keeps the original timestamp.
+    """
     clues = {(clue.kind, clue.node): clue for clue in incident.clues}
     counts = Counter(clue.cause for clue in incident.clues)
     for clue in new_clues:
@@ -110,7 +113,7 @@ def _elections(incident: Incident, facts: RuleContext) -> Iterator[Clue]:
 
 
 def _kept_running(incident: Incident, facts: RuleContext) -> Iterator[Clue]:
-    """Yield a clue for each member whose uptime, reported after its fault, goes back to before the fault."""
+    """Yield a clue for each member whose uptime shows that it did not restart during its fault."""
     for fault in incident.faults:
         observer = facts.evidence.valid_observers.get(fault.node)
         start = None if observer is None else observer.report.started_ns

@@ -1,4 +1,4 @@
-"""An incident as one row of a list. Each front end only lays out what `incident_row` returns."""
+"""View model for incident lists, shared by all front ends."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -21,21 +21,21 @@ END_UNKNOWN: Final = "end unknown"
 
 
 class IncidentRow(Struct, frozen=True, kw_only=True):
-    """What a list says about an incident.
+    """Display data for one incident in a list.
 
     Attributes:
-        incident: The incident. It is also marked as closed if its trouble was over when its run ended.
+        incident: The incident, marked as closed if its faults were over when its run ended.
         severity: The incident's severity.
-        at_ns: When the incident began.
-        last_ns: The present if the incident `is_open`; otherwise when it was last observed.
+        at_ns: The incident's start time.
+        last_ns: The current time if `is_open`, otherwise the time at which the incident was last observed.
         is_open: Whether a monitor still tracks the incident.
-        duration_ns: How long the incident lasted at least.
-        duration: `20 s`; `> 20 s` if it can have been longer; `≈ 20 s` if it may continue; "" if it has none.
-        state: `ongoing`, `recovering` or `end unknown`; "" if the incident is over.
-        what: A sentence about the faults and the new leader.
-        writes: A sentence about the effect on writes; "" if there is nothing to say.
-        sentence: `what` with the longest outage, where there is room for only one text.
-        summary: `sentence` with the durations of the faults, worded like the summary of an event.
+        duration_ns: A lower bound on the incident's duration.
+        duration: The formatted duration: `20 s`, `> 20 s` for a lower bound, `≈ 20 s` while recovering, or "".
+        state: `ongoing`, `recovering` or `end unknown`, or "" if the incident is over.
+        what: A description of the faults and the new leader.
+        writes: A description of the impact on writes, or "".
+        sentence: `what` combined with the longest outage, for layouts with a single text field.
+        summary: `sentence` with fault durations, in the style of an event summary.
     """
 
     incident: Incident
@@ -53,7 +53,7 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
 
 
 def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False) -> IncidentRow:
-    """Return the texts and times with which a list shows an incident.
+    """Build the list row for an incident.
 
     Args:
         incident: The latest known version of the incident.
@@ -99,7 +99,7 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
     """Split an incident's row into one row per episode (`episodes_of`), for a list whose rows cannot be expanded.
 
     Returns:
-        The rows, oldest first; `[row]` if there is only one episode, or a fault has a cause that is not in `RULES`.
+        The rows, oldest first, or `[row]` if there is only one episode or a fault has a cause that is not in `RULES`.
     """
     incident = row.incident
     if any(fault.cause not in RULES for fault in incident.faults):
@@ -129,14 +129,14 @@ def episode_rows(row: IncidentRow) -> list[IncidentRow]:
 
 
 def _other_effect(incident: Incident) -> str:
-    """Return what happened to writes if no outage is over."""
+    """Describe the impact on writes for an incident without a completed outage."""
     if incident.outage is not None and incident.over_ns is None:
         return incident.outage.sentence if incident.outage.ended_ns is None else ""
     return incident.writes_text if can_affect_writes(incident) else ""
 
 
 def can_affect_writes(incident: Incident) -> bool:
-    """Return whether the incident's effect on writes is worth stating: the rule of some fault has `Scope.CAUSE`."""
+    """Return whether any of the incident's faults has `Scope.CAUSE`, and so may affect writes."""
     return any(fault.cause in RULES and RULES[fault.cause].scope is Scope.CAUSE for fault in incident.faults)
 
 
@@ -146,12 +146,12 @@ def open_rows(state: ClusterState, now_ns: EpochNs) -> list[IncidentRow]:
 
 
 def final_rows(state: ClusterState) -> list[IncidentRow]:
-    """Return the rows of the incidents that were open when a run ended in this state."""
+    """Return rows for the incidents that are still open in a run's final state."""
     return [incident_row(incident, _observed_ns(incident) or state.now_ns) for incident in state.open_incidents]
 
 
 def _observed_ns(incident: Incident) -> int | None:
-    """Return when a rule last found the trouble; None if that was not stored, as by 0.2.0."""
+    """Return the time of the incident's last finding, or None if it was not stored (as in 0.2.0 recordings)."""
     return max((span.last_ns for span in incident.spans if span.held_s), default=None)
 
 
@@ -160,8 +160,8 @@ def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) ->
 
     Args:
         events: Events of any type, oldest first. The last event of each incident is used.
-        later: `final_rows` or `open_rows`, which know more than the last event. Such a row wins unless the incident had
-            been resolved.
+        later: Newer rows from `final_rows` or `open_rows`. They override the last event unless the incident was already
+            resolved.
     """
     latest = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
     resolved_keys = {key for key, (incident, _at_ns) in latest.items() if incident.until_ns is not None}

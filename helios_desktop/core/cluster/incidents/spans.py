@@ -1,4 +1,4 @@
-"""Turns the findings of each tick into spans, which are begun, extended and ended, but never revised."""
+"""Convert per-tick findings into time spans, which can be extended and closed but are never revised."""
 
 from collections.abc import Iterable, Iterator
 from typing import Final
@@ -14,29 +14,26 @@ from helios_desktop.core.model.incident import EndReason, FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 WHOLE_CLUSTER: Final = ""
-"""A span has this `node` if it blames no member."""
+"""Value of `node` for spans that are not attributed to a specific member."""
 _MAX_TICK_NS: Final = 5 * NS
-"""At most this much time between two ticks counts as observed.
-
-We chose it because two late ticks suffice for an alert.
-"""
+"""Maximum observed time credited per tick. Large enough for two late ticks to trigger an alert."""
 _UNSEEN_NS: Final = 15 * NS
-"""After three of a gateway's status periods without a view of the trouble, the time of its end is unknown."""
+"""Time without data after which a fault's end time counts as unknown: three gateway status periods."""
 _FOUND_NS: Final = 4 * NS
-"""What seems to begin this soon after the first status can be older: a rule needs two measurements, 2 s apart."""
+"""Period after the first status in which a finding may predate monitoring. Rules need two measurements, 2 s apart."""
 NOTICED_NS: Final = 10 * NS
-"""Within two of a gateway's status periods, a change is noticed."""
+"""Maximum delay before a change is detected: two gateway status periods."""
 _REMEMBERED_NS: Final = 600 * NS
-"""No rule looks further back than a crash loop does."""
+"""Retention time for recent findings, matching the longest lookback of any rule (crash loop detection)."""
 _SEVERITIES: Final = {Health.CRITICAL: Severity.CRITICAL, Health.DEGRADED: Severity.WARNING}
 
 
 class TickFindings:
-    """What the rules have found at one tick.
+    """Findings from one tick, converted into spans.
 
     Args:
-        facts: The input of the rules.
-        findings: The results of `Rule.find`, in the order of the rules.
+        facts: The context passed to the rules.
+        findings: The results of `Rule.find`, in rule order.
 
     Attributes:
         spans: A new span for each finding and member, by `FindingSpan.key`. Causes come before effects.
@@ -54,7 +51,7 @@ class TickFindings:
                 self.findings.append((span, finding))
 
     def continued(self, span: FindingSpan) -> FindingSpan:
-        """Return an earlier span, extended if its rule has fired again at this tick, and otherwise closed.
+        """Extend an existing span if its rule fired again on this tick, or close it otherwise.
 
         Missing data does not end a span: the span is returned unchanged if the current reports could not show its
         fault. A closed span is also returned unchanged.
@@ -69,7 +66,7 @@ class TickFindings:
         return self._ended(span) if would_be_found or self._is_replaced(span) else span
 
     def _observed_ns(self, span: FindingSpan, most_ns: int) -> int:
-        """Return how much of the time since the span was last found counts as observed."""
+        """Return the time since the span's last finding, capped at `most_ns`."""
         gap_ns = max(0, self.now_ns - span.last_ns)
         return min(gap_ns, most_ns)
 
@@ -152,11 +149,11 @@ class TickFindings:
             yield replace(span, ending=self._ending(span)) if span.is_past else span
 
     def leader_before(self, at_ns: EpochNs, within_ns: int = NOTICED_NS) -> str | None:
-        """Return the id of the last member that became leader before a time; None if there is no such member.
+        """Return the ID of the last member that became leader before `at_ns`, or None if there is none.
 
         Args:
-            at_ns: The time.
-            within_ns: If that leadership ended more than this long before `at_ns`, the result is None.
+            at_ns: The reference time.
+            within_ns: The maximum time between the end of that leadership and `at_ns`.
         """
         for span in reversed(self.facts.state.leaderships[-20:]):
             was_elected = span.elected_ns is None or span.elected_ns < at_ns
@@ -166,7 +163,7 @@ class TickFindings:
         return None
 
     def _is_replaced(self, span: FindingSpan) -> bool:
-        """Return whether the rules now say something else about the member, which hides the old finding."""
+        """Return whether a new finding about the same member supersedes this span."""
         is_cause = RULES[span.cause].scope is Scope.CAUSE
         member_spans = (other for other in self.spans.values() if other.node == span.node)
         return any(other.cause == span.cause or (is_cause and other.is_lost) for other in member_spans)
@@ -184,7 +181,7 @@ class TickFindings:
         return EndReason.RESTARTED if has_restarted and rule.scope is Scope.CAUSE else EndReason.RECOVERED
 
     def _is_begin_seen(self, finding: Finding, *, is_lost: bool) -> bool:
-        """Return whether the monitor watched before the finding began, and would have found it earlier."""
+        """Return whether the finding's start was observed, as opposed to possibly predating monitoring."""
         state = self.facts.state
         rule = RULES[finding.cause]
         since_ns = finding.since_ns
@@ -193,9 +190,9 @@ class TickFindings:
         blind_until_ns = state.blind_spans[-1].until_ns if state.blind_spans else None
         watched_ns = first_ns if blind_until_ns is None else max(first_ns, blind_until_ns)
         if since_ns is None:
-            # A rule needs several reports to find a disturbance, so that is older than its finding.
+            # Detecting a disturbance takes several reports, so it started before its first finding.
             return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + NOTICED_NS
 
         began_with_watching = watched_ns - NS <= since_ns < watched_ns + _FOUND_NS
-        # A lost member is known to have taken part until then.
+        # A lost member is known to have been participating until `since_ns`.
         return since_ns > first_ns and (is_lost or not began_with_watching)

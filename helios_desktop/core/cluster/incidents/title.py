@@ -1,4 +1,4 @@
-"""Words the faults of an incident as one phrase."""
+"""Format an incident's faults as a title."""
 
 from collections.abc import Iterator, Sequence
 from itertools import chain, groupby, pairwise
@@ -11,14 +11,14 @@ from helios_protocol.timestamps import NS
 
 _MAX_PARTS: Final = 3
 TOGETHER_NS: Final = 6 * NS
-"""A gateway reports every 5 s, so the order of two faults that are this close is unknown."""
+"""Window within which faults count as simultaneous. Gateways report every 5 s, so their order is unknown."""
 
 Part = Sequence[Fault]
-"""Faults with the same cause, which one phrase describes."""
+"""Group of faults with the same cause, described by a single phrase in the title."""
 
 
 def title_of(faults: Sequence[Fault]) -> Title:
-    """Return the title of an incident. If there are too many faults for one line, the least important are only counted.
+    """Build an incident's title, summarizing the least important faults as a count if there are too many.
 
     Args:
         faults: At least one fault, oldest first, all with a cause in `RULES`.
@@ -38,18 +38,18 @@ def title_of(faults: Sequence[Fault]) -> Title:
 
 
 def _trouble(fault: Fault) -> tuple[str, str]:
-    """Return what a fault shares with its repeats. A disturbance is found now on one member, now on another."""
+    """Return the key that groups recurrences of a fault. Disturbances move between members, so they omit the node."""
     return fault.cause, "" if RULES[fault.cause].disturbs else fault.node
 
 
 def parts_of(faults: Sequence[Fault]) -> list[Part]:
-    """Group faults into the parts of a title, each of which one phrase describes.
+    """Group faults into title parts, one per phrase.
 
     Args:
         faults: Oldest first, all with a cause in `RULES`.
 
     Returns:
-        The groups, oldest first. A group has faults with one cause that began together, or form a rolling restart. A
+        The groups, oldest first. Each contains same-cause faults that started together or form a rolling restart. A
         fault that recurs joins the group of its first occurrence.
     """
     first_occurrence = {_trouble(fault): fault for fault in reversed(faults)}
@@ -68,8 +68,8 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
 def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
     """Split an incident's faults into episodes. Both `faults` and the result are oldest first.
 
-    A new episode begins with a fault that starts more than a second after all earlier faults have ended. Consecutive
-    episodes that repeat the same trouble are joined.
+    A fault opens a new episode if it starts more than a second after all earlier faults have ended. Consecutive
+    episodes with the same recurring faults are merged.
     """
     periods: list[list[Fault]] = []
     for fault in faults:
@@ -92,7 +92,7 @@ def parts_by_cause(faults: Sequence[Fault]) -> list[Part]:
 
 
 def _by_time(faults: Part) -> Iterator[Part]:
-    """Yield the faults that began together, oldest first."""
+    """Yield groups of faults that started at about the same time, oldest first."""
     while faults:
         together = [fault for fault in faults if fault.since_ns - faults[0].since_ns < TOGETHER_NS]
         yield together
@@ -100,13 +100,13 @@ def _by_time(faults: Part) -> Iterator[Part]:
 
 
 def _is_one_at_a_time(part: Part) -> bool:
-    """Return whether uptimes prove that several members were restarted, each after the one before was back."""
+    """Return whether the faults form a rolling restart, with each member recovering before the next went down."""
     is_apart = all(first.until_ns and first.until_ns <= second.since_ns for first, second in pairwise(part))
     return len(nodes_of(part)) > 1 and is_apart and all(fault.ending is EndReason.RESTARTED for fault in part)
 
 
 def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
-    """Join the phrases of the most important parts. The flags are those of `phrase`."""
+    """Join the phrases for the most important parts. The flags are passed to `phrase`."""
 
     def is_present_part(part: Part) -> bool:
         return is_present and part[0].until_ns is None
@@ -125,10 +125,10 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
         return text
 
     worst_parts = sorted(parts, key=lambda part: max(fault.weight for fault in part))[-_MAX_PARTS:]
-    # What lasts is always named, because an alert may be about it.
+    # Always include ongoing faults, because an alert may refer to them.
     named_parts = [part for part in parts if part in worst_parts or is_present_part(part)]
 
-    # A sentence is cut from its end, so it begins with the worst part; of equal ones, with the first.
+    # Titles are truncated at the end, so lead with the most severe part (the earliest, on a tie).
     head = max(named_parts, key=lambda part: max(fault.weight[:2] for fault in part))
     others = [part for part in named_parts if part is not head]
     earlier = [part for part in named_parts[: named_parts.index(head)] if not is_present_part(part)]
@@ -144,11 +144,11 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
 
 
 def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_leader: bool = False) -> str:
-    """Describe faults with one cause in the words of their rule, without a full stop.
+    """Format same-cause faults using their rule's template, without a trailing full stop.
 
     Args:
         part: At least one fault, oldest first, as from `parts_of`.
-        is_present: Use the present tense if any of the faults lasts.
+        is_present: Use the present tense if any fault is ongoing.
         is_timed: Include the duration if the faults are over.
         is_leader: Add "the leader" after the member's name.
     """
@@ -157,7 +157,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
     is_in_turn = _is_one_at_a_time(part)
     duration = duration_of(part) if is_timed and not is_in_turn else ""
 
-    if rule.is_planned and not nodes:  # each fault is another change
+    if rule.is_planned and not nodes:  # each fault is a separate change
         changes = [fault.detail for fault in part]
         if len(changes) > 2:
             changes = [changes[0], "others", changes[-1]]
@@ -182,7 +182,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
 
 
 def duration_of(part: Part) -> str:
-    """Return how long a group of faults lasted, like `for at least 20 s`; "" if any is ongoing, or below a second.
+    """Format the faults' duration, such as `for at least 20 s`, or return "" if ongoing, unknown or under 1 s.
 
     Args:
         part: At least one fault, oldest first, as from `parts_of`.
