@@ -1,1 +1,1 @@
-"""The first stages of the fold, which look at one observer: limits, gaps, inferred events and duplicates."""
+"""Per-observer reducer stages: sanitization, gap detection, event inference and deduplication."""

@@ -1,7 +1,6 @@
-"""The stage of the fold that updates what the monitor knows about its own connections.
+"""Track message rates, lost messages, subscriptions and data gaps for each connection.
 
-These are message rates, lost messages and subscriptions, and the gaps: periods in which data is missing. A gap is kept
-in the state from its start and becomes an event at its end.
+A gap is a period of missing data. It is added to the state when it starts, and emitted as an event when it ends.
 """
 
 from typing import Any, Final
@@ -37,25 +36,25 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 _MAX_QUOTE_LENGTH: Final = 10_000
-"""This many characters are kept of a message that was not understood."""
+"""Maximum number of characters retained from an unparsable message."""
 
 Gaps = tuple[Gap, ...]
 
 STATUS_OVERDUE_NS: Final = STATUS_PERIOD_NS + NS
-"""If the WebSocket has not delivered a status for this long, one is requested over REST."""
+"""Time without a WebSocket status after which the status is requested over REST."""
 OTHER_TYPES: Final = "other"
 _RATE_WINDOW_NS: Final = 10 * NS
 _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
-"""An unsubscribe counts as confirmed after this time without a message."""
+"""Time without messages after which an unsubscribe counts as confirmed."""
 
 
 def apply_reading(before: ObserverState, reading: ParseResult[Any], observation: Observation) -> ObserverState:
-    """Return the observer with the report from a reading, and with updated message counts and freshness.
+    """Apply a parse result to an observer, updating its report, message counts and freshness.
 
     Args:
         before: The observer before the observation.
-        reading: What the source's reader has found in the observation.
-        observation: The observation that was read.
+        reading: The parse result from the source's reader.
+        observation: The observation that was parsed.
     """
     now_ns = observation.received_ns
     status = reading.report.status
@@ -74,7 +73,7 @@ def apply_reading(before: ObserverState, reading: ParseResult[Any], observation:
         connection = replace(connection, is_catching_up=True)
     if reading.rtt_ns is not None:
         traffic = replace(traffic, rtt_ns=reading.rtt_ns, clock_offset_ns=reading.clock_offset_ns)
-        if connection.is_catching_up:  # the response to a ping follows the messages that the server repeats
+        if connection.is_catching_up:  # the pong arrives after all resent messages
             connection = replace(connection, is_catching_up=False)
     if reading.topics is not None:
         traffic = _subscribe(traffic, reading.topics, now_ns)
@@ -84,7 +83,7 @@ def apply_reading(before: ObserverState, reading: ParseResult[Any], observation:
         memory=reading.memory,
         report=reading.report,
         capabilities=capabilities,
-        # A frame without a type is not a message, so it says nothing about the server.
+        # Frames without a type are not valid messages, so they do not change this flag.
         is_simulated=frame.simulated if frame is not None and frame.type else before.is_simulated,
         connection=connection,
         traffic=traffic,
@@ -127,7 +126,7 @@ def _count(
     if frame is not None:
         name = "malformed" if reading.is_malformed else frame.type
         if name not in by_type and len(by_type) >= MAX_MESSAGE_TYPES:
-            name = OTHER_TYPES  # a hostile server could invent a new type for each message
+            name = OTHER_TYPES  # a malicious server could send unlimited distinct types
         by_type = {**by_type, name: by_type.get(name, 0) + 1}
     counters = replace(
         counters,
@@ -141,9 +140,9 @@ def _count(
         pushed=counters.pushed + (body_type in PUSHED),
     )
     if frame is None and has_topics:
-        return replace(traffic, counters=counters)  # it only stands in for a message
+        return replace(traffic, counters=counters)  # REST fallbacks do not count as messages
 
-    # The statuses of a source that is polled count as those of a subscription.
+    # Polled statuses are counted under the Status topic.
     if frame is not None:
         topic = topic_of(frame.type)
     elif is_status:
@@ -153,7 +152,7 @@ def _count(
     topics = traffic.topics
     if topic is not None:
         old = topics[topic]
-        # A message that was sent before its topic was turned off confirms nothing.
+        # A message that was still in flight does not confirm an unsubscribe.
         new = replace(old, is_confirmed=old.requested, count=old.count + 1, last_seen_ns=now_ns)
         topics = {**topics, topic: new}
 
@@ -182,7 +181,7 @@ def _subscribe(traffic: Traffic, wanted_topics: frozenset[Topic], now_ns: int) -
 
 
 def close_connection(observer: ObserverState) -> ObserverState:
-    """Return the observer as it is after its connection has ended. This does no I/O.
+    """Return the observer's state after a disconnect. Performs no I/O.
 
     The observer becomes stale, its subscriptions are unconfirmed, and `opened_ns`, `is_catching_up` and `raft_disabled`
     are cleared. The report, the counts and the connection's phase are kept.
@@ -198,10 +197,10 @@ def close_connection(observer: ObserverState) -> ObserverState:
 
 
 def apply_tick(observer: ObserverState, now_ns: EpochNs) -> ObserverState:
-    """Return the observer with its message rates, confirmed unsubscribes and staleness updated. Call this per tick.
+    """Update an observer's message rates, unsubscribe confirmations and staleness. Call this once per tick.
 
     Args:
-        observer: Returned itself if nothing changed.
+        observer: The observer to update. The same object is returned if nothing changed.
         now_ns: The time of the tick.
     """
     traffic = _update_rates(observer.traffic, now_ns)
@@ -241,7 +240,7 @@ def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
     samples = (*samples[begin:], RateSample(now_ns, counts))
 
     base = samples[0]
-    # There are no samples while nothing arrives, so the last old one counts as if it were at the window's start.
+    # No samples are taken while idle, so clamp the base sample to the start of the window.
     passed_s = min(max(now_ns - base.at_ns, NS), _RATE_WINDOW_NS) / NS
     topics = {}
     for (topic, subscription), base_count in zip(traffic.topics.items(), base.counts, strict=True):
@@ -255,8 +254,8 @@ def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
 
     Args:
         gap: The gap, which becomes the body of the event.
-        node: The node that the gap's server observes; "" if unknown.
-        observation: What ended the gap. It gives the event its time.
+        node: The node that the gap's server reports on, or "" if unknown.
+        observation: The observation that ended the gap, used to timestamp the event.
     """
     return Event(
         type="gap",
@@ -271,7 +270,7 @@ def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
 
 
 def slow_link_event(observer: ObserverState, node: str, observation: Observation) -> Event:
-    """Return the `connection_slow` event for an observer that `observation` has made late. `node` is "" if unknown."""
+    """Create the `connection_slow` event for an observer whose link has become slow. `node` is "" if unknown."""
     detail = observer.connection.detail or f"the link is slow, and a ping took {age_text(observer.traffic.rtt_ns or 0)}"
     body = ConnectionEvent(phase=Phase.LIVE, cause=Cause.SLOW_LINK, detail=detail, attempt=0, retry_at_ns=None)
     return Event(
@@ -287,7 +286,7 @@ def slow_link_event(observer: ObserverState, node: str, observation: Observation
 
 
 def add_gap(gaps: Gaps, gap: Gap) -> Gaps:
-    """Return `gaps` with `gap` appended. Beyond `MAX_SPANS`, the oldest ended gap is dropped, or else the oldest."""
+    """Append a gap. At `MAX_SPANS`, evict the oldest closed gap, or the oldest gap if all are open."""
     if len(gaps) < MAX_SPANS:
         return (*gaps, gap)
     oldest = next((index for index, other in enumerate(gaps) if other.until_ns is not None), 0)
@@ -301,14 +300,14 @@ def end_gap(
 
     Args:
         gaps: All gaps, oldest first.
-        now_ns: When the gap ends.
-        observer: The observer's name; "" for a gap of all servers.
+        now_ns: The gap's end time.
+        observer: The observer's name, or "" for a cluster-wide gap.
         cause: The `Gap.cause`, such as "disconnected".
         topic: The gap's topic. None matches only a gap without a topic.
-        lost: How many messages are missing, if that is known. 0 if the gateway sent all of them after a reconnect.
+        lost: The number of missing messages, if known. 0 if the gateway resent all of them after a reconnect.
 
     Returns:
-        All gaps, and the gap that ended; `(gaps, None)` if no such gap is open.
+        The updated gaps and the gap that ended, or `(gaps, None)` if no such gap is open.
     """
     index = _open_gap(gaps, observer, cause, topic)
     if index is None:
@@ -326,10 +325,10 @@ def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int
 
 
 def track_removals(state: ClusterState, observation: Observation) -> tuple[ClusterState, list[Event]]:
-    """End the gaps of removed nodes, and keep a gap open while no present member is watched.
+    """Close removed nodes' gaps, and keep a cluster-wide gap open while no current member is monitored.
 
     Returns:
-        The new state, and the events of the gaps that have ended.
+        The new state and the events for the closed gaps.
     """
     gaps = state.gaps
     events = []
@@ -348,7 +347,7 @@ def track_removals(state: ClusterState, observation: Observation) -> tuple[Clust
 
 
 def unwatched_since_ns(state: ClusterState) -> EpochNs:
-    """Return the start of the open gap in which no present member is watched; 0 if there is none."""
+    """Return the start of the ongoing gap in which no current member is monitored, or 0 if there is none."""
     index = _open_gap(state.gaps, "", "unwatched", None)
     return 0 if index is None else state.gaps[index].since_ns
 
@@ -360,14 +359,14 @@ def gaps_after(
     reading: ParseResult[Any],
     observation: Observation,
 ) -> tuple[Gaps, list[Gap]]:
-    """Open and end the gaps that follow from a change of the connection, or from lost messages.
+    """Open and close gaps in response to a connection change or lost messages.
 
     Args:
-        state: The state with the gaps so far.
+        state: The state with the existing gaps.
         before: The observer before the observation.
         after: The observer after the observation.
-        reading: Says whether messages were lost, or the server has resumed the stream.
-        observation: Gives the time.
+        reading: The parse result, which indicates lost messages or a resumed stream.
+        observation: The current observation, used for its timestamp.
 
     Returns:
         The new `ClusterState.gaps`, and the gaps that the observation has ended.
@@ -382,7 +381,7 @@ def gaps_after(
     if before.connection.phase is not after.connection.phase and not awaits_resume:
         gaps, ended = _gaps_after_phase_change(state, before, after, observation)
     elif reading.is_resumed is not None:
-        # If the server continued where the last connection ended, nothing was missed.
+        # If the server resumed the stream, no messages were lost.
         gaps, ended = end_gap(gaps, now_ns, after.name, "disconnected", lost=0 if reading.is_resumed else None)
 
     ended_gaps = [] if ended is None else [ended]
@@ -409,22 +408,22 @@ def _gaps_after_phase_change(
     if after.connection.phase is Phase.CLOSED and after.node is not None and after.node not in state.members:
         return gaps, None  # the monitor disconnected because the member was removed
 
-    # After a timeout, or if this machine was suspended, data has been missing since the last message.
+    # After a timeout or a suspend, the gap starts at the last message.
     is_since_last = after.connection.cause in {Cause.SILENT, Cause.SLEPT}
     since_ns = before.traffic.last_ns if is_since_last and before.traffic.last_ns is not None else now_ns
     return add_gap(gaps, Gap(after.name, "disconnected", since_ns)), None
 
 
 def is_failure_a_gap(state: ClusterState, observer: ObserverState) -> bool:
-    """Return whether a failed attempt to connect counts as missing data.
+    """Return whether a failed connection attempt counts as a data gap.
 
-    It does not for a member that the monitor has discovered by itself, and may never be able to reach.
+    Automatically discovered members are exempt, because the monitor may never be able to reach them.
     """
     return not (observer.capabilities.lists_servers and state.members)
 
 
 def is_reported_down(observer: ObserverState) -> bool:
-    """Return whether the gateway reports that its node is stopped. Then no status is expected."""
+    """Return whether the gateway reports that its node is stopped, in which case no status is expected."""
     return observer.report.stopped is not None
 
 

@@ -1,7 +1,7 @@
-"""When the commit index and the totals of latency are sampled for their graphs.
+"""Sample the commit index and cumulative latency statistics to compute rates and means.
 
-A rate needs the times of the messages: samples at fixed times would have one value twice if a message is a little late,
-and the graph would drop to zero. The last samples are part of the state, so a replay takes the same ones.
+Samples are taken when messages arrive. With a fixed sampling interval, a slightly late message would repeat a value and
+make the rate drop to zero. The last samples are part of the state, so replays are deterministic.
 """
 
 from typing import Final
@@ -17,7 +17,7 @@ from helios_protocol.messages import DecodedFrame
 from helios_protocol.timestamps import EpochNs
 
 _TOGETHER_NS: Final = STATUS_PERIOD_NS // 10
-"""Statuses that were delayed arrive closer together than this, and say nothing about the rate at present."""
+"""Interval below which statuses are assumed to be a delayed burst, which does not reflect the current rate."""
 
 
 def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
@@ -31,12 +31,12 @@ def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
 def sample_reported(
     before: ObserverState, after: ObserverState, frame: DecodedFrame | None, now_ns: EpochNs
 ) -> ObserverState:
-    """Return `after` with updated clocks, and samples of the commit index and the latency, for rates and means.
+    """Return `after` with updated sender clocks, commit index sample and latency means.
 
     Args:
         before: The observer before the observation.
         after: The observer with the new report. Only the parts that the observation replaced are sampled.
-        frame: The message, if the observation is one.
+        frame: The decoded message, if any.
         now_ns: When the observation was received.
     """
     if frame is not None and after.report.metrics is not before.report.metrics:

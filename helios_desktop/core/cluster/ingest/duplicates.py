@@ -1,7 +1,7 @@
-"""The stage of the fold that reports a change once, although a push and a status both show it.
+"""Deduplicate changes that are reported by both a pushed message and a status.
 
-The second report does not become an event of its own but completes the first one: `Event.completes` names the event
-that it replaces in the event log and in the journal.
+The second report is merged into the first event instead of creating a new one. `Event.completes` refers to the event
+that the merged event replaces in the event log and the journal.
 """
 
 from typing import Final
@@ -17,23 +17,23 @@ from helios_protocol.message_types import PUSHED
 from helios_protocol.messages import Body, CustomMetrics, PeerChange, Snapshot, StateChange
 
 SAME_CHANGE_WITHIN_NS: Final = 3 * STATUS_PERIOD_NS
-"""A later report is about another change."""
+"""Deduplication window. Reports further apart are treated as separate changes."""
 MAX_PENDING: Final = 64
 _MAX_PENDING_BYTES: Final = 8 * 1024 * 1024
 
 
 def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple[Body, str]:
-    """Fill in what the server left out of a pushed change, as far as it is known.
+    """Fill in fields that the server omitted from a pushed change, where their values are known.
 
     The Go gateway sends `old_state` "", `term` 0 and no address (wire.md §3).
 
     Args:
-        state: Supplies the addresses of the members.
+        state: The cluster state, which provides member addresses.
         observer: The sender, as it was before the push.
         body: The message. Anything but a `StateChange` or a `PeerChange` is returned unchanged.
 
     Returns:
-        The body, and what is still missing, which a later status may add: "term", "address" or "".
+        The body, and the field that is still missing and may come from a later status: "term", "address" or "".
     """
     if type(body) is StateChange:
         old_state = body.old_state
@@ -41,7 +41,7 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
         is_running = observer.report.stopped is None
         if not old_state and last_role is not None and is_running and last_role.value is not role_of(body.new_state):
             old_state = last_role.value.value.capitalize()
-        # The known term is not filled in: it is that of the old role.
+        # Don't fill in the last known term, which belongs to the previous role.
         missing = "" if body.term > 0 else "term"
         return replace(body, old_state=old_state, term=max(0, body.term)), missing
 
@@ -54,11 +54,11 @@ def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple
 
 
 def merge_duplicate(state: ClusterState, pushed: Event) -> Event:
-    """Merge a pushed event with the event in `state.pending_events` that is about the same change.
+    """Merge a pushed event with the pending event for the same change.
 
     Returns:
-        The merged event, which has the earlier event's time, and the earlier event in `completes`.
-        `pushed` itself if there is no such event within `SAME_CHANGE_WITHIN_NS`.
+        The merged event, which keeps the earlier event's time and refers to it in `completes`. If there is no match
+        within `SAME_CHANGE_WITHIN_NS`, `pushed` is returned unchanged.
     """
     key = _key(pushed) if state.pending_events else None
     pending = None if key is None else state.pending_events.get(key)
@@ -129,15 +129,15 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
     """Return the state with `pending_events` updated, so that later reports can be matched to these events.
 
-    Of the event types that a gateway can push, inferred events, incomplete events and peer changes are kept. The oldest
-    are dropped if there are too many.
+    Only event types that a gateway can push are tracked, and only if the event is inferred, incomplete or a peer
+    change. The oldest entries are evicted when the size limits are exceeded.
 
     Args:
         state: The state after an observation.
         events: All events of that observation.
-        missing: What the pushed event among them lacks, from `fill_push`; "" for nothing.
+        missing: The field missing from the pushed event, as returned by `fill_push`, or "".
     """
-    pending_events: dict[PendingKey, PendingEvent] | None = None  # copied at the first change
+    pending_events: dict[PendingKey, PendingEvent] | None = None  # copy on write
     for event in events:
         key = _key(event) if event.body.__class__ in PUSHED else None
         if key is None:
@@ -162,7 +162,7 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
 
 
 def _key(event: Event) -> PendingKey | None:
-    """Return what identifies the change; None for an event that only one kind of message reports."""
+    """Return the event's deduplication key, or None if only one message type can report it."""
     body = event.body
     if type(body) is StateChange:
         return PendingKey("state_change", event.node, role_of(body.new_state))
@@ -174,7 +174,7 @@ def _key(event: Event) -> PendingKey | None:
 
 
 def _is_same_change(earlier: Event, event: Event) -> bool:
-    """Return whether two events with the same key report one change."""
+    """Return whether two events with the same key report the same change."""
     old = earlier.body
     new = event.body
     if earlier.is_derived is event.is_derived:

@@ -1,6 +1,6 @@
-"""The stage of the fold that infers events which no server reported, from ticks and from the report of one member.
+"""Infer events that no server reported, from ticks and from changes in a member's report.
 
-An inferred event names the observations that it follows from. It happened between the last two of them.
+An inferred event lists its source observations as evidence, and happened between the last two of them.
 """
 
 from collections.abc import Iterator, Sequence
@@ -18,18 +18,18 @@ from helios_protocol.messages import CustomMetrics, Metric, StateChange
 from helios_protocol.topics import Topic
 
 SUSPENDED_AFTER_NS: Final = 10_000_000_000
-"""There is a tick per second, and a busy machine delays it by less than this."""
+"""Tick interval that indicates a suspend. Ticks arrive every second, and high load delays them by less than this."""
 
 
 def inferred(event_type: str, node: str, body: Fact, observation: Observation, before: Observation | None) -> Event:
-    """Create an event that no server reported, and that happened between two observations.
+    """Create an inferred event that happened between two observations.
 
     Args:
         event_type: The `Event.type`, such as "leader_change".
-        node: The member that the event is about; "" for none.
-        body: What happened.
-        observation: Shows the new state, and gives the event its time and its observer.
-        before: The last observation that showed the old state; None leaves `Event.after_ns` unknown.
+        node: The affected member, or "".
+        body: The event's payload.
+        observation: The observation that shows the new state. It provides the event's time and observer.
+        before: The last observation that showed the old state, or None to leave `Event.after_ns` unknown.
     """
     if before is None or before is observation:
         evidence = [observation]
@@ -55,15 +55,15 @@ def _received_ns(observation: Observation) -> int:
     return observation.received_ns
 
 
-# --- from ticks: what did not arrive ----------------------------------------------------------------------------------
+# --- Events inferred from ticks ---------------------------------------------------------------------------------------
 
 
 def monitor_suspended(state: ClusterState, observation: Observation) -> Event | None:
-    """Return a `monitor_suspended` event if this machine was asleep or the program was frozen; otherwise None.
+    """Return a `monitor_suspended` event if the machine slept or the process was frozen, otherwise None.
 
     Args:
         state: The state whose `last_tick` is still the previous tick.
-        observation: The new tick. It counts if it is at least `SUSPENDED_AFTER_NS` after the previous tick.
+        observation: The new tick. An event is created if it is at least `SUSPENDED_AFTER_NS` after the previous tick.
     """
     last_tick = state.last_tick
     if last_tick is None or observation.received_ns - last_tick.received_ns < SUSPENDED_AFTER_NS:
@@ -73,7 +73,7 @@ def monitor_suspended(state: ClusterState, observation: Observation) -> Event | 
 
 
 def clock_changed(observation: Observation) -> Event | None:
-    """Return a `clock_changed` event if the tick `observation` records a jump of this machine's clock; else None."""
+    """Return a `clock_changed` event if the tick records a jump in the local clock, otherwise None."""
     try:
         change = clock_change(observation)
     except MsgspecError:
@@ -89,7 +89,7 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
     This function does not check whether the timeout was already reported.
 
     Returns:
-        The event; None if the observer is not stale, its node is unknown or reported as stopped, or the Status topic
+        The event, or None if the observer is not stale, its node is unknown or reported as stopped, or the Status topic
         is turned off or was only just turned on.
     """
     now_ns = observation.received_ns
@@ -106,23 +106,23 @@ def status_timeout(observer: ObserverState, observation: Observation) -> Event |
     return inferred("status_timeout", observer.node, body, observation, None if status is None else status.observation)
 
 
-# --- from the report of one node --------------------------------------------------------------------------------------
+# --- Events inferred from reports-------------------------------------------------------------------------------------
 
 
 def from_report(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation, *, is_push: bool
 ) -> list[Event]:
-    """Infer events from a change of one observer's report.
+    """Infer events from a change in an observer's report.
 
-    Only the observer's own reports are compared, since two nodes may have one id. A change that another observer of the
-    node has already reported is left out.
+    Only the observer's own reports are compared, since two nodes may share an ID. A change that another observer of the
+    node has already reported is skipped.
 
     Args:
         state: The cluster's state, in which other observers of the same node are looked up.
         before: The observer with the old report.
         after: The observer with the new report.
-        observation: What changed the report.
-        is_push: The server pushed the observation as an event, so no change of role, snapshot or metrics is inferred.
+        observation: The observation that changed the report.
+        is_push: Whether the observation is a pushed event. If so, no role, snapshot or metric change is inferred.
     """
     node = after.node
     old = before.report
@@ -152,7 +152,7 @@ def from_report(
 
 
 def _status_resumed(node: str, observers: Sequence[ObserverState], observation: Observation) -> Iterator[Event]:
-    """Yield one event if any of these observers had a `status_timeout` for the node."""
+    """Yield a `status_resumed` event if any of the node's observers had timed out."""
     for observer in observers:
         if observer.freshness.is_silent and observer.node == node:
             last_status = None if observer.report.status is None else observer.report.status.observation
@@ -189,7 +189,7 @@ def _state_change(
 def _new_snapshot(
     node: str, old: MemberReport, new: MemberReport, others: Sequence[MemberReport], observation: Observation
 ) -> Iterator[Event]:
-    # The node may have taken the first snapshot that it reports long ago.
+    # Skip the first reported snapshot, which may have been taken long ago.
     if old.snapshot is None or new.snapshot is None or old.status is None:
         return
 
@@ -221,7 +221,7 @@ def _changed_metrics(
 
 
 def _content(metric: Metric) -> tuple[object, ...]:
-    # Not `created_at` and `updated_at`, which change without a change of the metric.
+    # Ignore `created_at` and `updated_at`, which can change even if the metric does not.
     return metric.type, metric.value, metric.help, metric.labels
 
 

@@ -1,6 +1,7 @@
-"""The mean latency between two messages, if a server's count, average, minimum and maximum prove to be totals.
+"""Derive per-interval mean latency from statistics that are detected to be cumulative.
 
-The guide does not say which period they cover. In an average since the start, a spike is a slow climb, or invisible.
+The Helios protocol does not specify which period the count, average, minimum and maximum cover. In a cumulative
+average, a spike appears as a slow climb or not at all.
 """
 
 from typing import Final
@@ -14,35 +15,35 @@ from helios_protocol.messages import Stats
 from helios_protocol.timestamps import EpochNs
 
 _PROOFS: Final = 3
-"""This many consecutive pairs of messages must fit before the statistics count as totals."""
+"""Number of consecutive consistent message pairs required to treat the statistics as cumulative."""
 _REFUTED: Final = -720
-"""`fits` has this value after a pair that does not fit.
+"""Penalty value assigned to `IntervalMean.fits` after an inconsistent message pair.
 
-A sliding window often fits for a while, but not for an hour.
+A sliding window often looks cumulative for a while, but not for an hour.
 """
 _MAX_DIGITS: Final = 12
 _MAX_ERROR: Final = 0.1
 
 
 def next_mean(previous: IntervalMean, old: Stats | None, new: Stats, now_ns: EpochNs) -> IntervalMean:
-    """Derive the mean latency of one kind of RPC between two messages from their cumulative counts and averages.
+    """Derive the mean latency of one RPC type between two messages from their cumulative counts and averages.
 
     Args:
-        previous: The previous result; `IntervalMean()` at first.
+        previous: The previous result, or `IntervalMean()` for the first call.
         old: The statistics in the previous message of the same connection and process, if any.
         new: The statistics in the new message.
         now_ns: When the new message arrived.
 
     Returns:
-        The `previous` for the next call. Its `mean_ms` is None until several pairs of messages have shown that the
-        statistics are cumulative, if there was no call, and if rounding makes the mean too imprecise.
+        The result, to pass as `previous` next time. Its `mean_ms` is None if the statistics are not yet confirmed to be
+        cumulative, there were no RPCs, or rounding makes the mean too imprecise.
     """
     digits = _decimal_places(new.avg_value_ms)
-    if old is None or not 0 < old.count <= new.count:  # a lower count can be a reset
+    if old is None or not 0 < old.count <= new.count:  # a lower count may indicate a reset
         return IntervalMean(min(previous.fits, 0), digits)
     digits = max(digits, previous.digits)
 
-    # In totals, the range never narrows, and the average changes only with a call.
+    # In cumulative statistics, the range never narrows and the average only changes with the count.
     calls = new.count - old.count
     if new.min_value_ms > old.min_value_ms or new.max_value_ms < old.max_value_ms:
         return IntervalMean(_REFUTED, digits)
@@ -71,11 +72,11 @@ def _decimal_places(value: float) -> int:
 
 
 def mean_text(observer: ObserverState, rpc: str) -> str:
-    """Return the calculation behind the last `IntervalMean.mean_ms` as text for the user; "" if there is no mean.
+    """Format the calculation behind the last `IntervalMean.mean_ms` for display, or return "" if there is none.
 
     Args:
-        observer: The server whose latency messages give the mean.
-        rpc: The kind of RPC as the server names it, such as `append_entries`.
+        observer: The server that reported the latency.
+        rpc: The RPC type as the server names it, such as `append_entries`.
     """
     mean = observer.interval_means.get(rpc, IntervalMean())
     new = stats_by_rpc(observer.report.latency).get(rpc)

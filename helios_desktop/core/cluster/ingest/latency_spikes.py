@@ -1,7 +1,8 @@
-"""Finds large rises in latency: of the leader's median per follower, or else of the average per kind of RPC.
+"""Detect latency spikes relative to the baseline.
 
-A rise need not do harm, and an average does not say which follower is slow. A rise is therefore only an event: it
-blames nobody, and is neither an incident nor an alert.
+Uses the leader's median latency per follower if available, otherwise the average per RPC type. A spike may be harmless,
+and an average does not identify the slow follower, so spikes only produce events. They are not attributed to a member,
+and never open an incident or raise an alert.
 """
 
 from bisect import bisect_right
@@ -25,15 +26,15 @@ _TIMES_USUAL: Final = 10
 _MIN_MS: Final = 50.0
 _MIN_VALUES: Final = 3
 _HELD_NS: Final = 15 * NS
-"""Fewer values are enough if one has held for this long: a server may send its latency only when it changes."""
+"""Age at which a single sample suffices as a baseline, since servers may only send latency when it changes."""
 _ABSENT_NS: Final = 30 * NS
-"""A rise ends if later messages have had no value for its peer or kind of RPC for this long."""
+"""Time after which a spike ends if its peer or RPC type is missing from later messages."""
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_INTERVAL_NS: Final = 60 * NS
-"""A value counts for at most this long, since its server may have been away or a follower in between."""
+"""Maximum weight of one baseline sample, since its server may have been offline or a follower in the meantime."""
 _MAX_LEVELS: Final = 32
-"""A server can invent a new peer or kind of RPC with each message."""
+"""Maximum number of baselines per observer, since an untrusted server could send unlimited peers or RPC types."""
 
 
 class _Measurement(NamedTuple):
@@ -44,14 +45,14 @@ class _Measurement(NamedTuple):
 
 
 def track_rises(observer: ObserverState, observation: Observation) -> tuple[ObserverState, list[Event]]:
-    """Compare the latency in a new message with the usual one.
+    """Compare a new latency message with the baseline to detect spikes.
 
     Args:
-        observer: Its report has the message already.
+        observer: The observer, with the message already applied to its report.
         observation: The message.
 
     Returns:
-        The observer with new `latency_levels`, and an event for each rise that began, has a new peak, or ended.
+        The observer with new `latency_levels`, and an event for each spike that started, peaked or ended.
     """
     latency = observer.report.latency
     if latency is None or observer.connection.is_catching_up:
@@ -78,7 +79,7 @@ def _has_medians(latency: Latency) -> bool:
 
 
 def _medians(report: MemberReport, latency: Latency) -> Iterator[_Measurement]:
-    # The server repeats its figures after it has stepped down, and for a peer that does not respond.
+    # Servers repeat stale statistics after stepping down, and for unresponsive peers.
     if report.contacts is None or not report.has_role(Role.LEADER):
         return
 
@@ -91,7 +92,7 @@ def _medians(report: MemberReport, latency: Latency) -> Iterator[_Measurement]:
 
 
 def _has_new_responses(contact: Contact) -> bool:
-    """Return whether a peer has just responded, and not only to requests that hung while it was lost."""
+    """Return whether a peer has new responses, excluding those to requests that hung while it was unreachable."""
     counts = contact.counts
     return len(counts) > 1 and counts[-1].answered > counts[-2].answered and counts[-1].typical_ms > 0
 
@@ -100,7 +101,7 @@ def _averages(observer: ObserverState) -> Iterator[_Measurement]:
     for rpc, stats in stats_by_rpc(observer.report.latency).items():
         level = observer.latency_levels.get(rpc, LatencyLevel())
         mean = observer.interval_means.get(rpc, IntervalMean())
-        # An average since the start stays high long after a spike, so it cannot stand in for a missing mean.
+        # A cumulative average stays high long after a spike, so it cannot replace a missing interval mean.
         has_totals = mean.mean_ms is not None or (level.has_totals and mean.fits >= 0)
         value_ms = mean.mean_ms if has_totals else stats.avg_value_ms
         if stats.count and value_ms is not None:
@@ -108,10 +109,10 @@ def _averages(observer: ObserverState) -> Iterator[_Measurement]:
 
 
 def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
-    """End the latency rises of a server whose last latency no longer holds at this tick.
+    """End an observer's latency spikes whose data has become stale.
 
     Returns:
-        The observer, which is the same object if no rise ended, and one event per rise that ended.
+        The updated observer (the same object if nothing changed) and one event per ended spike.
     """
     levels = dict(observer.latency_levels)
     events = []
@@ -132,7 +133,7 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
 def _next_level(
     level: LatencyLevel, measurement: _Measurement, now_ns: int, node: str
 ) -> tuple[LatencyLevel, LatencyRise | None]:
-    """Return the level after a value, and its rise if there is news about that."""
+    """Apply a sample, and return the updated baseline and the spike if it started, reached a new peak or ended."""
     value_ms = measurement.value_ms
     rise = level.rise
     if rise is None:
@@ -150,7 +151,7 @@ def _next_level(
             usual_ms=usual_ms,
             since_ns=now_ns,
         )
-    elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # so that values near the threshold are one rise
+    elif value_ms < _threshold_ms(rise.usual_ms) / 2:  # hysteresis, to avoid flapping near the threshold
         return replace(level, rise=None), replace(rise, until_ns=now_ns, is_end_seen=True)
     elif value_ms <= rise.peak_ms:
         return level, None
@@ -160,14 +161,14 @@ def _next_level(
 
 
 def _intervals_until(level: LatencyLevel, now_ns: int) -> tuple[int, ...]:
-    """Return the time before each usual value, and the time after the last. An unknown one is a status period."""
+    """Return the interval before each baseline sample and after the last, defaulting to one status period."""
     passed_ns = max(1, now_ns - level.last_ns) if level.last_ns else STATUS_PERIOD_NS
     return *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
 
 
 def _median_over_time(level: LatencyLevel, intervals_ns: tuple[int, ...]) -> float:
-    """Return the usual latency, given the result of `_intervals_until`."""
-    # A mean is about the time before its message, but a reported average holds until the next one.
+    """Return the time-weighted median of the baseline samples. `intervals_ns` comes from `_intervals_until`."""
+    # An interval mean covers the time before its message, whereas a reported average applies until the next message.
     durations_ns = intervals_ns[:-1] if level.has_totals else intervals_ns[1:]
     ranking = sorted(zip(level.usual_ms, durations_ns, strict=True))
     ends_ns = list(accumulate(duration_ns for _value_ms, duration_ns in ranking))

@@ -1,7 +1,7 @@
-"""The stage of the fold that limits what a server reports, whatever its source.
+"""Sanitize names and enforce size limits on incoming reports from any source.
 
-Names enter the state only here. So every sentence, table and command that has one stays on its line, and has no escape
-sequence. The observation keeps the original text.
+All names enter the state through this module, so they cannot inject line breaks or escape sequences into messages,
+tables or commands. The observation keeps the original text.
 """
 
 from collections.abc import Mapping
@@ -15,23 +15,23 @@ from helios_desktop.core.sources.reader import ParseResult
 from helios_protocol.messages import MAX_MEMBERS, CustomMetrics, PeerChange
 
 MAX_ALARMS: Final = 2 * MAX_MEMBERS
-"""Each member can raise both kinds of alarm."""
+"""Maximum number of alarms in a status. Each member can raise two types."""
 MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
-"""This is the limit for the custom metrics of one server, which add up over its messages."""
+"""Maximum total size of one server's custom metrics, which accumulate across messages."""
 
 T = TypeVar("T")
 
 
 def limit_reading(before: MemberReport, reading: ParseResult[Any]) -> ParseResult[Any]:
-    """Return the reading with safe names, and with its custom metrics cut to `MAX_METRICS_BYTES`.
+    """Sanitize the names in a parse result, and truncate its custom metrics to `MAX_METRICS_BYTES`.
 
-    `safe_name` is applied to the IDs and addresses of members, the cluster ID, the version, and the kinds of alarms and
-    RPCs, so that they have no line breaks or escape sequences. The largest metrics are dropped first.
+    `safe_name` is applied to member IDs and addresses, the cluster ID, the version, and alarm and RPC types, to remove
+    line breaks and escape sequences. The largest metrics are dropped first.
 
     Args:
         before: The observer's previous report.
-        reading: The new reading. With too many members or alarms, it is marked as malformed and gets `before` as its
-            report.
+        reading: The new parse result. If it has too many members or alarms, it is marked as malformed and its report is
+            replaced with `before`.
     """
     frame = reading.frame
     if frame is not None and type(frame.body) is PeerChange:
@@ -56,7 +56,7 @@ def limit_reading(before: MemberReport, reading: ParseResult[Any]) -> ParseResul
 
 
 def _fitting(table: CustomMetrics) -> CustomMetrics:
-    """Return the table without its largest metrics."""
+    """Drop the largest metrics until the table fits within `MAX_METRICS_BYTES`."""
     sizes = {name: metric_bytes(name, metric) for name, metric in table.metrics.items()}
     metrics = dict(table.metrics)
     size = sum(sizes.values())
@@ -68,7 +68,7 @@ def _fitting(table: CustomMetrics) -> CustomMetrics:
 
 
 def _are_safe(names: list[str]) -> bool:
-    joined = "".join(names)  # one check for all is faster, and this runs for each message
+    joined = "".join(names)  # fast path, since this runs for every message
     return safe_name(joined) is joined or all(safe_name(name) is name for name in names)
 
 

@@ -1,6 +1,6 @@
-"""How late each message is, by its timestamp. Without that, a delay in the network would be a dip and a peak in a rate.
+"""Estimate each message's transit delay from its timestamp, so that network jitter does not distort rates.
 
-Only the time between two timestamps counts, so it does not matter how wrong the sender's clock is.
+Only differences between timestamps are used, so the sender's clock offset does not matter.
 """
 
 from typing import Final
@@ -11,19 +11,19 @@ from helios_desktop.core.cluster.state import SenderClock
 from helios_protocol.timestamps import NS, EpochNs, parse_timestamp
 
 _MAX_CHANGE_NS: Final = 30 * NS
-"""If the delay seems to change by more than this, the sender's clock has jumped."""
+"""Largest plausible change in delay. Larger changes are treated as a jump in the sender's clock."""
 _NS_PER_US: Final = 1_000
 
 
 def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClock:
-    """Return the clock after a message. Its delay changes only as far as the timestamp proves.
+    """Update the clock for a new message, changing the delay only as far as the timestamp requires.
 
-    So the time of arrival fills in within a whole second, and replaces a timestamp that is missing, stands still, or
-    jumps.
+    The arrival time supplies the fraction for whole-second timestamps, and is used instead of a timestamp that is
+    missing, is frozen or jumps.
 
     Args:
-        clock: The result for the previous message of this kind; `SenderClock()` for the first.
-        timestamp: The text in the message.
+        clock: The result for the previous message of this type, or `SenderClock()` for the first.
+        timestamp: The message's raw timestamp.
         now_ns: When the message arrived.
     """
     timestamp_ns = parse_timestamp(timestamp)
@@ -43,10 +43,10 @@ def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClo
     expected_ns = min(max(now_ns, earliest_ns), latest_ns + resolution_ns)
     change_ns = now_ns - expected_ns
     if abs(change_ns) > resolution_ns:
-        # The arrival says nothing about the fraction of the second. Either end of it could double the error.
+        # The fractional second is unknown here, so use the midpoint. Either extreme could double the error.
         change_ns = now_ns - (earliest_ns + latest_ns + resolution_ns) // 2
 
-    # A delay only grows while nothing arrives. Otherwise, the sender's clock has stood still.
+    # The delay cannot grow by more than the time without messages. A larger increase means a frozen sender clock.
     is_plausible = -_MAX_CHANGE_NS <= change_ns <= min(_MAX_CHANGE_NS, silence_ns + resolution_ns)
     if not clock.latest_ns or passed_ns < 0 or not is_plausible:
         return SenderClock(

@@ -1,7 +1,7 @@
-"""Which of the values that a server has sent still hold.
+"""Determine which reported metrics and latencies are still current.
 
-A gauge or a total is a state, which a server need only send when it changes (guide, "Custom Metrics Update"). It holds
-until it is changed or deleted, or until its connection, its process or its subscription ends.
+Servers only need to send gauges and counters when they change (protocol docs, "Custom Metrics Update"). A value
+therefore stays current until it is changed or deleted, or its connection, process or subscription ends.
 """
 
 import math
@@ -17,18 +17,18 @@ from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
 _TABLE_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
-"""The Go gateway repeats its metrics in each status, and leaves the table out if it is empty."""
+"""Validity period of metrics from the Go gateway, which repeats them in each status and omits an empty table."""
 
 
 class SentMetric(NamedTuple):
-    """A custom metric, and when its message arrived."""
+    """A custom metric and its arrival time."""
 
     metric: Metric
     at_ns: EpochNs
 
 
 def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
-    """Return until when a topic was last turned off: infinity while it is, minus infinity if it never was."""
+    """Return the time at which a topic was last re-enabled, `inf` if it is off, or `-inf` if it was never off."""
     if topic is None or not state.off_spans:
         return -math.inf
     spans = off_spans(state, topic)
@@ -38,9 +38,9 @@ def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
 
 
 def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency] | None:
-    """Return the server's last reported latency; None if there is none, or it is outdated at `now_ns`.
+    """Return the server's last reported latency, or None if it is missing or stale at `now_ns`.
 
-    A latency is also outdated if the node has since become a follower, which sends no RPCs.
+    Latency also becomes stale when the node turns into a follower, because followers send no RPCs.
     """
     latency = observer.report.latency
     role = observer.report.role
@@ -50,14 +50,14 @@ def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency
 
 
 def stats_by_rpc(latency: Sourced[Latency] | None) -> Mapping[str, Stats]:
-    """Return the statistics of a latency message per kind of RPC; empty if there is no message, or it has none."""
+    """Return a latency message's statistics by RPC type, or an empty mapping if there are none."""
     if latency is None:
         return {}
     return latency.value.aggregated or {}
 
 
 def metrics_valid_since_ns(state: ClusterState, observer: ObserverState) -> float:
-    """Return the time from which on the custom metrics that a server has sent still hold; infinity if none does."""
+    """Return the cutoff time before which a server's custom metrics are stale, or infinity if all are stale."""
     table = observer.report.metrics
     if table is None or (not observer.capabilities.pushes_changes and state.now_ns - table.at_ns >= _TABLE_VALID_NS):
         return math.inf
@@ -65,7 +65,7 @@ def metrics_valid_since_ns(state: ClusterState, observer: ObserverState) -> floa
 
 
 def present_metric(state: ClusterState, observer: ObserverState, name: str) -> SentMetric | None:
-    """Return the custom metric with this name, as a server has last sent it; None unless it still holds."""
+    """Return a server's latest value for the named custom metric, or None if it is missing or stale."""
     table = observer.report.metrics
     if table is None or name not in table.value.metrics:
         return None
@@ -74,7 +74,7 @@ def present_metric(state: ClusterState, observer: ObserverState, name: str) -> S
 
 
 def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str, Metric]:
-    """Return all custom metrics of a server that still hold, by name."""
+    """Return a server's current custom metrics by name."""
     table = observer.report.metrics
     since_ns = metrics_valid_since_ns(state, observer)
     if table is None or table.at_ns < since_ns:
@@ -88,13 +88,13 @@ def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str
 
 
 def _unbroken_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
-    """Return since when the same process would have reported each change to us; infinity if it would not now."""
+    """Return the start of uninterrupted reporting by the current process, or infinity if it is not reporting."""
     connection = observer.connection
     report = observer.report
     if connection.phase not in CONNECTED or report.stopped is not None:
         return math.inf
 
-    # A gateway can outlive its node. Only the missing statuses show that.
+    # A gateway may stay connected after its node dies, which only the missing statuses reveal.
     lacks_status = observer.freshness.is_stale and observer.traffic.topics[Topic.STATUS].requested
     if lacks_status and now_ns - last.at_ns > observer.stale_after_ns:
         return math.inf

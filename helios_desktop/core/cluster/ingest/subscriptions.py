@@ -1,4 +1,4 @@
-"""Which subscriptions the user has turned off, and when. That is not lost data, and views must not show it as such."""
+"""Track periods in which the user unsubscribed from a topic. Views must not present these as lost data."""
 
 from msgspec.structs import replace
 
@@ -18,19 +18,19 @@ def off_spans(state: ClusterState, topic: Topic) -> list[Gap]:
 
 
 def off_since_ns(state: ClusterState, topic: Topic) -> EpochNs | None:
-    """Return when the user turned a topic off; None if the topic is on."""
+    """Return the time at which the user turned a topic off, or None if it is on."""
     return next((span.since_ns for span in off_spans(state, topic) if span.until_ns is None), None)
 
 
 def status_resumed_ns(state: ClusterState) -> EpochNs:
-    """Return when the user last turned the Status topic back on; 0 for never."""
+    """Return the time at which the user last re-enabled the Status topic, or 0 if that never happened."""
     return max((span.until_ns or 0 for span in off_spans(state, Topic.STATUS)), default=0)
 
 
 def health_without_status(state: ClusterState) -> ClusterHealth | None:
-    """Return the unknown health to show while the Status topic is turned off; None if the health can be assessed.
+    """Return the placeholder health to show while the Status topic is off, or None if health can be evaluated.
 
-    The other messages are not enough to judge a cluster. After the topic is turned on again, the health stays unknown
+    The other messages are not enough to evaluate health. After the topic is turned on again, the health stays unknown
     until the connected servers have sent a status, for at most `STALE_AFTER_NS`.
     """
     if not state.off_spans:
@@ -57,7 +57,7 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
 
 
 def _pushed_role(observer: ObserverState | None) -> Role:
-    """Return the role that a node last reported, if each change since then would have been pushed."""
+    """Return a node's last reported role if any later change would have been pushed, otherwise `Role.UNKNOWN`."""
     if observer is None or observer.report.role is None or observer.report.stopped is not None:
         return Role.UNKNOWN
     changes = observer.traffic.topics[Topic.STATE_CHANGES]
@@ -73,11 +73,11 @@ def after_subscribe(
 ) -> tuple[ClusterState, list[Event]]:
     """Record which topics a `subscribe` request has turned off or on.
 
-    The user subscribes for the whole cluster, so the first gateway that gets the request counts for all.
+    Subscriptions are cluster-wide, so the change is recorded when the first gateway is sent the request.
 
     Args:
-        state: The state with the `off_spans` so far.
-        topics: All topics that are wanted from now on.
+        state: The state with the existing `off_spans`.
+        topics: The complete set of requested topics.
         observation: The request.
 
     Returns:
