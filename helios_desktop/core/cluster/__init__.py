@@ -1,5 +1,7 @@
-"""What is known about one cluster. Pure: no clock, loop or socket, so a replay equals the live run.
+"""Cluster state, health evaluation and incident detection.
 
-Start at `reducer.py`. An observation goes through `ingest/`, `health/`, `rules/` and `incidents/`, and each of these
-imports only the earlier ones. `history/` keeps the results for graphs and timeline.
+This package performs no I/O and never reads the clock, so a replay produces the same results as the live run.
+
+Start at `reducer.py`. An observation passes through `ingest/`, `health/`, `rules/` and `incidents/`, each of which
+imports only the earlier stages. `history/` stores the results for the graphs and the timeline.
 """

@@ -1,13 +1,13 @@
-"""Continues from a checkpoint whose conclusions cannot be used: those of another version, or inconsistent ones.
+"""Rebuild the cluster state from an incompatible or inconsistent checkpoint.
 
-A part of a recording, and what a recorder passes on, begin in the middle of a run. What a server reports only once,
-such as its kind and its member list, is then only in the checkpoint. The conclusions in there mean nothing to this
-version. But each fact has its observation beside it, and those are folded again.
+Partial recordings and recorder streams start in the middle of a run, so data that a server reports only once, such as
+its type and member list, exists only in the checkpoint. Another version's derived state may be unusable, but each
+reported value is stored with its source observation, and those observations can be replayed.
 
-So all versions must keep `now_ns` and `observers` in the state, and the `source` of each observer.
+All versions must therefore keep the `now_ns` and `observers` state fields, and each observer's `source`.
 
-A checkpoint from a stranger's file or recorder can have the right types, and still break what the fold assumes. Only
-the fold knows all of that. So if it fails on a restored state, the state is rebuilt in the same way (`with_repair`).
+An untrusted checkpoint may pass type validation and still violate the reducer's invariants. Only running the reducer
+reveals this, so if it fails on a restored state, `with_repair` rebuilds the state in the same way.
 """
 
 import logging
@@ -44,7 +44,7 @@ from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.topics import Topic
 
 _MAX_OBSERVATIONS: Final = 5_000
-"""A real state has far fewer observations. A manipulated one could have millions."""
+"""Maximum number of observations to replay. Real checkpoints have far fewer; a malicious one could have millions."""
 
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
@@ -57,7 +57,7 @@ class _AnyState(Struct):
 
 
 def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
-    """Return the state of a checkpoint of any version, rebuilt from its last reports if a trial of the fold fails.
+    """Restore a checkpoint of any version, rebuilding the state from its last reports if validation fails.
 
     Args:
         stored: The checkpoint, from `checkpoint.store`.
@@ -80,12 +80,12 @@ def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
     """Return `step(state)`. If that raises, log a warning and retry once with a state rebuilt from the last reports.
 
     Args:
-        step: Must be safe to call twice. An exception of the second call propagates.
-        state: A state that derives from a checkpoint.
+        step: The function to run. It must be safe to call twice. Exceptions from the retry propagate.
+        state: A state derived from a checkpoint.
     """
     try:
         return step(state)
-    except Exception:  # noqa: BLE001 - an error of the fold itself is raised again below
+    except Exception:  # noqa: BLE001 - a bug in the reducer itself is raised again by the retry
         _log.warning("a checkpoint is inconsistent; continuing with its last reports only", exc_info=True)
     rebuilt = ClusterState(now_ns=state.now_ns)
     with suppress(CheckpointError):
@@ -94,8 +94,11 @@ def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
 
 
 def _tried(state: ClusterState) -> ClusterState:
-    """Return the state if the fold can continue from it. It may be shown before any observation follows."""
-    # Only the front ends depend on these two promises of `state.py`, so the fold would not notice.
+    """Validate a restored state by applying a trial tick, and return the state unchanged.
+
+    Validation cannot wait for the next observation, because the state may be displayed before then.
+    """
+    # Only the front ends rely on these two invariants from `state.py`, so the reducer would not detect a violation.
     has_topics = all(list(observer.traffic.topics) == list(Topic) for observer in state.observers.values())
     tables: list[Mapping[str, Any]] = [state.members, state.nodes]
     if state.health != ClusterHealth():
@@ -110,7 +113,7 @@ def _tried(state: ClusterState) -> ClusterState:
 
 
 def restore_foreign(stored: bytes) -> ClusterState:
-    """Rebuild a state by folding the observations in a checkpoint of any version again.
+    """Rebuild a state by replaying the observations embedded in a checkpoint of any version.
 
     Returns:
         A state with the servers, their last reports and the members, but without history, health or incidents.
@@ -141,7 +144,7 @@ def restore_foreign(stored: bytes) -> ClusterState:
                 raise CheckpointError(f"unknown source: {source!r}")
         state, _events = apply_observation(state, observation)
 
-    # Most observations between these are missing: nothing was seen steadily, and no outage or incident is proved.
+    # The replayed observations are sparse, so they establish neither continuous coverage nor any outage or incident.
     observers = dict(state.observers)
     for name, observer in state.observers.items():
         freshness = observer.freshness
@@ -158,7 +161,7 @@ def restore_foreign(stored: bytes) -> ClusterState:
 
 def _observations_in(value: object) -> Iterator[Observation]:
     if isinstance(value, dict) and {"observer", "received_ns", "kind"} <= value.keys():
-        with suppress(msgspec.ValidationError):  # a kind that only a later version knows
+        with suppress(msgspec.ValidationError):  # skip observation kinds added in later versions
             yield msgspec.convert(value, Observation)
     elif isinstance(value, dict | list):
         items = value.values() if isinstance(value, dict) else value

@@ -1,7 +1,8 @@
-"""Computes the one view of a cluster, and the events that follow from its changes.
+"""Evaluate cluster health and emit events when it changes.
 
-Each step reads only those before it: evidence, leadership, reachability, writes, the findings of the rules, the
-headline, and at a tick the incidents. All of them are skipped while the last verdict stands (`health_cache.py`).
+The steps run in this order, each depending only on earlier ones: evidence, leadership, reachability, writes, rule
+findings, headline and (on ticks) incidents. All steps are skipped while the cached evaluation is valid; see
+`health_cache.py`.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -62,7 +63,7 @@ from helios_protocol.timestamps import NS
 
 _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _REFRESH_NS: Final = NS // 2
-"""A status that changes no role updates the view only if that is older than this, so that a flood stays cheap."""
+"""Minimum interval between evaluations triggered by routine statuses, which limits the cost of a message flood."""
 
 ViewUpdate = tuple[ClusterState, list[Event]]
 
@@ -70,16 +71,16 @@ ViewUpdate = tuple[ClusterState, list[Event]]
 def after_report(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> ViewUpdate:
-    """Update the members, the term and the write history from a changed report, and the view if that is due.
+    """Apply a changed report to the members, term and write history, and re-evaluate health if needed.
 
     Args:
-        state: The state, which already has `after`.
+        state: The cluster state, already containing `after`.
         before: The observer before the observation.
         after: The observer with the new report.
-        observation: What changed the report.
+        observation: The observation that changed the report.
 
     Returns:
-        The new state, and the events that follow from the change.
+        The new state and the resulting events.
     """
     if is_waiting_to_join(state, after):
         return state, []
@@ -119,7 +120,7 @@ def after_report(
 
 
 def _restarts(state: ClusterState, old: MemberReport, new: MemberReport) -> Iterator[MemberChange]:
-    """Yield the restarts that a new uptime shows."""
+    """Yield the restarts implied by a newly reported uptime."""
     if new.restart is not old.restart and new.restart is not None and new.node in state.members:
         yield MemberChange("restarted", new.node or "", new.restart.value.after_ns, state.now_ns)
     elif old.started_ns is None and new.started_ns is not None:
@@ -132,7 +133,7 @@ def _restarts(state: ClusterState, old: MemberReport, new: MemberReport) -> Iter
 def _check_for_data_loss(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
 ) -> ViewUpdate:
-    """Note what a new status has lost. If the whole cluster has begun again, forget its term, members and writes."""
+    """Check a new status for data loss. If the whole cluster was reset, clear its term, members and writes."""
     state = suspect_data_loss(state, before, after)
     if not has_cluster_term_fallen(state, before, after):
         return state, []
@@ -145,7 +146,7 @@ def _check_for_data_loss(
 
 
 def _is_update_due(state: ClusterState, before: ObserverState, after: ObserverState, *, has_status: bool) -> bool:
-    """Return whether a report must not wait for the next tick."""
+    """Return whether a report requires an immediate evaluation instead of waiting for the next tick."""
     is_view_old = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
     return is_view_old or _shape(before) != _shape(after)
 
@@ -155,7 +156,7 @@ def _updated_ns(state: ClusterState) -> int:
 
 
 def _shape(observer: ObserverState) -> tuple[object, ...]:
-    """Return what changes the view at once. Everything else waits for the next tick."""
+    """Return the fields that trigger an immediate evaluation when they change."""
     report = observer.report
     leader = None if report.status is None else report.status.value.leader
     role = None if report.role is None else report.role.value
@@ -171,7 +172,7 @@ def _shape(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
-    """Return the event with the earliest time at which the observer's last status can have been true."""
+    """Extend the event's `after_ns` back to the earliest time that the previous status may have been generated."""
     status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
         return event
@@ -179,7 +180,7 @@ def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
 
 
 def _with_restart(state: ClusterState, restart: MemberChange) -> ClusterState:
-    """Remember a restart once, although each observer of the member reports it."""
+    """Record a restart, ignoring duplicate reports from other observers of the same member."""
     is_known = any(
         (other.kind, other.node) == (restart.kind, restart.node) and other.at_ns > restart.after_ns
         for other in state.changes
@@ -190,8 +191,8 @@ def _with_restart(state: ClusterState, restart: MemberChange) -> ClusterState:
 def reset_cluster(state: ClusterState) -> ClusterState:
     """Return the state without its term, members, write history, member changes and data losses.
 
-    Call this when another cluster has taken the place of the known one. Observers, leaderships, outages and incidents
-    are kept.
+    Call this when the cluster has been replaced by a different one. Observers, leaderships, outages and incidents are
+    preserved.
     """
     return replace(
         state,
@@ -210,11 +211,11 @@ def evaluate_health(state: ClusterState, observation: Observation, previous: Obs
 
     Args:
         state: The state with the latest reports.
-        observation: What caused the update. Only a tick opens and closes incidents.
+        observation: The observation that triggered the evaluation. Only ticks open and close incidents.
         previous: The report that `observation` replaces, if any, as evidence for a leader change.
 
     Returns:
-        The new state, and the events about the leader, reachability and incidents.
+        The new state and any leader, reachability and incident events.
     """
     if (unknown_health := health_without_status(state)) is not None:
         return _without_status(state, unknown_health), []
@@ -263,7 +264,10 @@ def evaluate_health(state: ClusterState, observation: Observation, previous: Obs
 
 
 def _without_status(state: ClusterState, health: ClusterHealth) -> ClusterState:
-    """End what is known about roles. Open incidents stay as they are, since nothing shows whether they are over."""
+    """Mark roles and leadership as unknown while status updates are unavailable.
+
+    Open incidents are left unchanged, since there is no evidence that they have ended.
+    """
     evidence = Evidence(state)
     nodes = collect_nodes(evidence, None, health.members)
     return replace(
@@ -286,7 +290,7 @@ def _without_members(state: ClusterState) -> ClusterHealth:
 
 
 def _with_blind_spans(state: ClusterState) -> ClusterState:
-    """Begin a blind span when no server sends a status any more, and end it with the next one."""
+    """Open a `NoDataSpan` when all servers are stale, and close it when the next status arrives."""
     spans = state.blind_spans
     observers = state.active_observers
     has_status = any(not observer.freshness.is_stale for observer in observers)
@@ -337,7 +341,10 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
 
 
 def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
-    """Return whether the election was seen: the leader, or else its followers, were in another state just before."""
+    """Return whether the election was observed.
+
+    That is the case if the leader (or its followers, if it is not reporting) was in a different state shortly before.
+    """
     leader = evidence.observers.get(leadership.leader or "")
     if leader and leader.report.restart and evidence.now_ns - leader.report.restart.at_ns <= leader.valid_ns:
         return True
@@ -357,7 +364,7 @@ def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
 
 
 def _apply_rules(facts: RuleContext) -> list[Finding]:
-    """Return all findings, with one cause per member: the best one."""
+    """Run the rules and return their findings, keeping only the highest-priority cause for each member."""
     findings: list[Finding] = []
     explained_nodes: set[str] = set()
     for rule in rules_for(facts.state.source):
@@ -369,7 +376,10 @@ def _apply_rules(facts: RuleContext) -> list[Finding]:
 
 
 def _explains(rule: Rule, facts: RuleContext, node: str) -> bool:
-    """Planned work only explains why a member is down. A pattern never does, because each loss is to be recorded."""
+    """Return whether a finding from `rule` suppresses lower-priority causes for `node`.
+
+    Planned maintenance only explains lost members. Patterns never explain them, because every loss must be recorded.
+    """
     is_lost = node in facts.members and facts.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned
 
@@ -415,12 +425,12 @@ def _health(facts: RuleContext, findings: list[Finding]) -> ClusterHealth:
 def _tolerance(
     facts: RuleContext, findings: Sequence[Finding], voters: Sequence[MemberHealth], votes: Votes
 ) -> int | None:
-    """Return how many more voters can fail without a loss of quorum; None if that is uncertain."""
+    """Return the number of additional voter failures that the cluster can tolerate, or None if uncertain."""
     if facts.writes.writes is Writes.STOPPED and (facts.leadership.gets_no_responses or votes.left < votes.quorum):
         return 0
     if not facts.leadership.exists or facts.evidence.is_partial:
         return None
-    # A silent member may work, and one with an unknown role may have no vote.
+    # An unresponsive member may still be working, and a member with an unrecognized role may not be a voter.
     if any(voter.silence or voter.other_role for voter in voters):
         return None
 
@@ -429,14 +439,17 @@ def _tolerance(
     at_most = max(0, votes.left - votes.quorum)
     if at_least != at_most:
         return None
-    # Whether the members that are left can elect a leader depends on the links between them.
+    # With failing links, the remaining members may be unable to elect a leader.
     if at_most and _do_links_fail(facts, findings):
         return None
     return at_most
 
 
 def _reasons(findings: Sequence[Finding], members: Iterable[MemberHealth]) -> tuple[Reason, ...]:
-    """Return the reasons of the findings and the members, worst first. A finding replaces a lost member's reason."""
+    """Collect the reasons from findings and members, most severe first.
+
+    A lost member's own reason is omitted if a finding already explains it.
+    """
     reasons = []
     explained_nodes: set[str] = set()
     for finding in findings:
@@ -481,12 +494,12 @@ def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHeal
 
 
 def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Finding], *, is_partial: bool) -> int | None:
-    """Return since when the cluster has had this level. An outage, however short, ends the time that was healthy."""
+    """Return the time at which the cluster entered `level`. Any outage, however short, resets the healthy period."""
     is_same_level = level is state.health.level and is_partial == state.health.is_partial
     since_ns = state.health.since_ns if is_same_level else None
 
     if level is Health.HEALTHY:
-        # A report that was a little late has no row, so nothing would explain why the time began again.
+        # Don't reset the timer for a slightly late report: there would be no timeline row to explain the reset.
         healthy_ns = state.health.was_healthy_ns
         if healthy_ns and state.now_ns - healthy_ns[1] < STALE_AFTER_NS:
             had_trouble = any(span.last_ns >= healthy_ns[1] for span in state.recent_findings)
@@ -530,7 +543,10 @@ def _leader_events(
 
 
 def _is_hearsay(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
-    """Return whether only members that may have been cut off name the leader. It can have been elected long before."""
+    """Return whether the new leader is known only from members that may have been partitioned.
+
+    If so, the election may have happened much earlier.
+    """
     observers = state.observers.values()
     is_claimed = any(observer.node == new.leader and observer.report.has_role(Role.LEADER) for observer in observers)
     if is_claimed or not state.outages:
@@ -545,9 +561,10 @@ def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observat
 
 
 def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, outage_ns: int | None) -> int | None:
-    """Return the earliest time of an election; None if it is unknown.
+    """Return a lower bound for the election time, or None if unknown.
 
-    The leader's own last status from before is the best bound. A follower can be late, so the outage's start is better.
+    The best bound is the leader's last status before the election. Followers may learn of an election late, so the
+    outage's start time is preferred over their statuses.
     """
     observer = before.observers.get(reporter)
     if observer is None:
@@ -579,9 +596,10 @@ def _member_events(before: ClusterState, after: ClusterState, observation: Obser
 
 
 def _lost_since_ns(state: ClusterState, node: str) -> int | None:
-    """Return when the member was found to be lost; None if it has come back since.
+    """Return the time at which the member was detected as lost, or None if it is not lost.
 
-    It is back if it is reachable, or if it was silent and now reports that it follows. Unknown does not count.
+    A member recovers when it becomes reachable, or reports the follower role after being unreachable. Unknown
+    reachability alone does not count as recovery.
     """
     lost_ns = None
     has_followed = False

@@ -1,4 +1,4 @@
-"""Sums up the findings: the level of the cluster, its headline, and what that means for writes."""
+"""Summarize findings as the cluster's health level, headline and detail text."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import product
@@ -22,9 +22,9 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 
 _JOINING_NS: Final = 2 * NS
-"""For this long after a member was added, no report about it is expected."""
+"""Grace period before reports about a newly added member are expected."""
 _FIRST_STATUS_NS: Final = 4 * NS
-"""The first status of a member is awaited for this long. By then, a request has timed out."""
+"""Time to wait for a member's first status. Long enough for a request to time out."""
 _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."
@@ -32,13 +32,13 @@ _PARTIAL_LIST: Final = (
 
 
 class Summary(NamedTuple):
-    """The overall verdict on a cluster, which becomes the fields of `ClusterHealth` with the same names.
+    """Overall health status, copied to the `ClusterHealth` fields of the same names.
 
     Attributes:
-        level: The cluster's health.
-        headline: A few words without a full stop.
-        detail: The sentences below the headline.
-        is_partial: No problem was found, but the reports cover only a part of the cluster.
+        level: The cluster's health level.
+        headline: A short phrase without a trailing full stop.
+        detail: The explanation shown below the headline.
+        is_partial: Whether no problem was found, but the reports cover only part of the cluster.
     """
 
     level: Health
@@ -56,10 +56,10 @@ def sum_up(facts: RuleContext, findings: Sequence[Finding], votes: Votes, tolera
     """Return the health level of the cluster, with its headline and detail.
 
     Args:
-        facts: The input of the rules.
+        facts: The context passed to the rules.
         findings: The results of `Rule.merge`, most important first.
-        votes: How many voters are left.
-        tolerance: How many more voters can fail without a loss of quorum; None if unknown.
+        votes: The remaining, total and required vote counts.
+        tolerance: The number of additional voter failures that the cluster can tolerate, or None if unknown.
     """
     problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
     if not problems:
@@ -88,21 +88,21 @@ def sum_up(facts: RuleContext, findings: Sequence[Finding], votes: Votes, tolera
 
 
 def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], writes: Writes) -> bool:
-    """Return whether one more failure stops writes if the members that are not responding are down.
+    """Return whether one more failure would stop writes, assuming that all unresponsive members are down.
 
-    Only their gateways may be down, so the failure tolerance itself is unknown.
+    The exact failure tolerance is unknown in this case, because it may be just their gateways that are down.
     """
     if votes is None or writes in (Writes.STOPPED, Writes.UNKNOWN):
         return False
 
     reachable_count = sum(member.reachability is Reachability.REACHABLE for member in members)
     if writes is Writes.IDLE and reachable_count < votes.quorum:
-        return False  # a member that is not watched may have failed already
+        return False  # an unmonitored member may already have failed
     return votes.left <= votes.quorum and any(member.silence for member in members)
 
 
 def _news_of_silence(facts: RuleContext, silent: Finding) -> Iterator[str]:
-    """Yield sentences about nodes that do not respond: that their gateways answer, and who leads in their place."""
+    """Yield details about unresponsive nodes: whether their gateways respond, and which node took over as leader."""
     silences = (facts.members[node].silence for node in silent.nodes)
     if all(silence is not None and silence.error for silence in silences):
         yield "Their gateways answer." if len(silent.nodes) > 1 else "Its gateway answers."
@@ -122,21 +122,18 @@ def _adds_to(finding: Finding, first: Finding) -> bool:
 
 
 def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
-    """Return a sentence such as "The tunnel or forwarded port to node2 may have ended".
-
-    Only the observers with `is_tunnel_in_doubt` count. The result is "" if there are none.
-    """
+    """Return a warning that lists the observers whose tunnel or forwarded port may be down, or "" if there are none."""
     nodes = sorted_names({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
     return f"The tunnel or forwarded port to {members_text(nodes)} may have ended." if nodes else ""
 
 
 def sum_up_connections(state: ClusterState) -> ClusterHealth:
-    """Return the unknown health shown before any member is known. Its detail says why the connections fail."""
+    """Return the health status to show before any member is known, with connection errors as its detail."""
     if state.watches_only_removed:
         return ClusterHealth(headline=_UNWATCHED.headline, detail=_UNWATCHED.detail)
 
     names_by_text: dict[str, list[str]] = {}
-    # A member that runs says most about the cluster.
+    # List live connections first, since a running member is the most informative.
     for observer in sorted(state.active_observers, key=lambda observer: observer.connection.phase is not Phase.LIVE):
         connection = observer.connection
         is_live = connection.phase is Phase.LIVE
@@ -152,7 +149,7 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
 
 
 def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | None:
-    """Return the open incident of the most important problem in `health`; None if no problem has an incident."""
+    """Return the open incident for the most important problem in `health`, or None if no problem has one."""
     problems = (finding for finding in health.findings if finding.level is not Health.HEALTHY)
     for finding, incident in product(problems, reversed(state.open_incidents)):
         if any(span.is_lasting and span.cause == finding.cause for span in incident.spans):
@@ -173,13 +170,13 @@ def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | None:
-    """Return when the fault in the headline began, so that the headline and the incident show the same duration.
+    """Return the start time of the headline's fault, so that the headline and the incident show the same duration.
 
     Returns:
-        Without such a fault, `health.since_ns`. None if `health.is_partial`.
+        The start time, falling back to `health.since_ns` if no fault matches, or None if `health.is_partial` is set.
     """
     if health.is_partial:
-        return None  # the member may have had its role for much longer than the monitor has watched
+        return None  # the member may have held its role since long before monitoring started
     if not health.findings or health.findings[0].level is Health.HEALTHY:
         return health.since_ns
 
@@ -187,13 +184,13 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | N
     faults = (fault for incident in state.open_incidents for fault in incident.faults)
     lasting = [fault for fault in faults if fault.until_ns is None]
     if cause in {"silent", "silent_quorum"}:
-        # Both headlines are about the same nodes, so the timer goes on when one follows the other.
+        # Both headlines refer to the same nodes, so keep the timer running when one replaces the other.
         return max((fault.since_ns for fault in lasting if fault.cause == "silent"), default=health.since_ns)
     return min((fault.since_ns for fault in lasting if fault.cause == cause), default=health.since_ns)
 
 
 def unresolved_alarm(state: ClusterState) -> Incident | None:
-    """Return the incident that was critical when the last member stopped reporting, until one reports again."""
+    """Return the open critical incident if all members have stopped reporting, or None otherwise."""
     for incident in state.open_incidents:
         lasting = (span for span in incident.spans if span.is_lasting)
         if any(span.severity is Severity.CRITICAL or span.cause == "silent_quorum" for span in lasting):
@@ -220,7 +217,7 @@ def _writes_text(facts: RuleContext, tolerance: int | None) -> str:
     if tolerance:
         return f"{text.removesuffix('.')}, and the cluster tolerates {plural(tolerance, 'failure')}."
     if facts.evidence.is_half_enough:
-        return text  # they would go on after one more failure, but unsafely
+        return text  # writes would continue after one more failure, but unsafely
     if any(member.is_lost for member in facts.members.values()):
         return f"{text} One more failure stops them."
     conjunction = "and" if facts.writes.writes is Writes.SLOW else "but"
@@ -228,13 +225,13 @@ def _writes_text(facts: RuleContext, tolerance: int | None) -> str:
 
 
 def _may_go_on(incident: Incident, facts: RuleContext) -> bool:
-    """Return whether an incident has no finding only because the reports that showed it are missing."""
+    """Return whether an incident may still be ongoing, because the reports needed to check it are missing."""
     spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
     return not all(RULES[span.cause].is_visible(facts, span.node) for span in spans if span.cause in RULES)
 
 
 def _doubt_about_clients(evidence: Evidence, node: str) -> str:
-    """Return why a member may serve no client although it takes part in Raft; "" if nothing suggests that."""
+    """Return a warning if a member participates in Raft but may not be serving clients, or "" otherwise."""
     observer = evidence.observers.get(node)
     if observer is None or not observer.capabilities.is_own_process:
         return ""
@@ -253,7 +250,7 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
 
 
 def _without_problem(facts: RuleContext, tolerance: int | None) -> Summary:
-    """The cluster is only healthy if that is proved."""
+    """Summarize a cluster with no detected problems. It is reported as healthy only on positive evidence."""
     state = facts.state
     evidence = facts.evidence
     leadership = facts.leadership
@@ -298,7 +295,7 @@ def _without_problem(facts: RuleContext, tolerance: int | None) -> Summary:
 
 
 def _without_leader(facts: RuleContext) -> Summary:
-    """A single gateway shows the role of its node, even if that does not name the leader."""
+    """Summarize a cluster with no known leader. If only one follower is monitored, the headline shows its role."""
     node, observer = next(iter(facts.evidence.valid_observers.items()))
     named_leader = facts.evidence.leader_of(node)
     if facts.writes.writes in (Writes.WORKING, Writes.SLOW):
@@ -330,7 +327,7 @@ def _unknown_members_text(members: Sequence[MemberHealth], evidence: Evidence, t
     if len(members) == 1 and members[0].reason is not None and nodes[0] in evidence.observers:
         return members[0].reason.text
 
-    # Of a follower in the leader's term, it is only unknown whether the leader gets its responses.
+    # For followers in the leader's term, the only unknown is whether the leader receives their responses.
     observers = evidence.valid_observers
     in_term = {node for node, observer in observers.items() if term in (None, observer.report.present_term)}
     followers = [member.id for member in members if member.role is Role.FOLLOWER and member.id in in_term]

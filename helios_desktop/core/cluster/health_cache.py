@@ -1,8 +1,8 @@
-"""When need a cluster not be judged again? A calm verdict stands until a report has news, or one is overdue.
+"""Cache the health evaluation until a report changes significantly or is overdue.
 
-Whatever is not known to be routine is news, so a new field of a report is always judged. A rule that could fire in a
-calm cluster only because time passes must be excluded in `is_cacheable`. `test_health_cache.py` compares every state with that
-of judging each time.
+Any change not known to be routine invalidates the cache, so new report fields are safe by default. If a rule can fire
+in a stable cluster purely because time passes, `is_cacheable` must exclude that case. `test_health_cache.py` checks
+that cached and uncached evaluation produce the same states.
 """
 
 from typing import Final
@@ -21,11 +21,14 @@ from helios_desktop.core.model.health import ClusterHealth, Health, Reason, Writ
 from helios_desktop.core.model.member_report import MemberReport
 
 _FIGURES: Final = {"latency", "uptime", "started_ns", "metrics", "lacking_metrics_ns", "means", "status", "statuses"}
-"""These change no calm verdict, unless the status has news. A restart and the contacts have fields of their own."""
+"""Report fields that can change without invalidating the cache.
+
+Statuses are checked separately by `_keeps_pace`. Restarts and peer contacts have their own fields.
+"""
 
 
 def is_cacheable(state: ClusterState, evidence: Evidence) -> bool:
-    """Return whether the verdict that was just reached from `evidence` can stand: no trouble, and no timer running."""
+    """Return whether the latest evaluation can be cached, which requires no problems and no pending timers."""
     health = state.health
     has_aftermath = state.open_incidents or state.recent_findings or state.changes or state.data_losses
     if health.findings or has_aftermath or state.writes.slow_ns or health.leader is None:
@@ -48,7 +51,7 @@ def is_cacheable(state: ClusterState, evidence: Evidence) -> bool:
 
 
 def after_message(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
-    """Return the state with `outdated` updated for a message, given its observer before and after it."""
+    """Update the state's dirty level after a message changed an observer from `before` to `after`."""
     if state.outdated is DirtyLevel.VERDICT:
         return state
     return replace(state, outdated=DirtyLevel.FIGURES if _is_routine(state, before, after) else DirtyLevel.VERDICT)
@@ -72,7 +75,10 @@ def _link(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _keeps_pace(state: ClusterState, report: MemberReport) -> bool:
-    """Return whether a status repeats the last one, with indices that have risen if and only if writes work."""
+    """Return whether the latest status is routine.
+
+    It must match the previous status, except that its indices must advance unless the cluster is idle.
+    """
     *earlier, status = report.statuses
     highest = state.writes.highest
     commit_index = status.commit_index
@@ -91,7 +97,7 @@ def _keeps_pace(state: ClusterState, report: MemberReport) -> bool:
 
 
 def stands(state: ClusterState) -> bool:
-    """Return whether the last verdict still holds at `state.now_ns`."""
+    """Return whether the cached evaluation is still valid at `state.now_ns`."""
     if state.outdated is DirtyLevel.VERDICT:
         return False
 
@@ -110,7 +116,7 @@ def _have_contacts_just_expired(observer: ObserverState, now_ns: int) -> bool:
 
 
 def carry_forward(state: ClusterState) -> ClusterState:
-    """Return a state whose verdict `stands` with the latest figures, evidence and idle time."""
+    """Reuse the cached evaluation, refreshing only the node statistics, evidence and idle time."""
     health = state.health
     if health.writes is Writes.IDLE:
         text = idle_text(state)

@@ -1,7 +1,8 @@
-"""Which servers of a connection belong to its cluster? The reports of the others are ignored.
+"""Detect servers that belong to a different cluster, and ignore their reports.
 
-etcd has a cluster id. The guide has none, so two gateways belong together if their member lists overlap, and if both or
-neither is a simulation. The largest group of gateways is the cluster. An empty node without peers is in no group.
+etcd reports a cluster ID. The Helios protocol has none, so gateways are grouped if their member lists overlap and they
+are either both real or both simulated. The largest group is treated as the cluster. An empty node without peers belongs
+to no group.
 """
 
 from collections.abc import Mapping
@@ -21,11 +22,11 @@ from helios_desktop.core.model.observation import CONNECTED, Observation, Phase
 from helios_desktop.core.sources.reader import ParseResult
 
 _SIMULATED: Final = "simulated\t"
-"""This is the prefix of a simulated member's name. A real name has no control characters."""
+"""Prefix for simulated member names. It cannot collide with real names, which contain no control characters."""
 
 
 class IdentityCheck(NamedTuple):
-    """The state and the observer before a reading is applied, the reading, and the events of the check."""
+    """Result of `check_cluster`. `reading` has not yet been applied to `state` or `observer`."""
 
     state: ClusterState
     observer: ObserverState
@@ -36,20 +37,20 @@ class IdentityCheck(NamedTuple):
 def check_cluster(
     state: ClusterState, before: ObserverState, reading: ParseResult[Any], observation: Observation
 ) -> IdentityCheck:
-    """Drop the report of a server of another cluster, or forget the known cluster if the other one takes its place.
+    """Discard a report from a different cluster, or switch to that cluster if it has replaced the current one.
 
     Args:
         state: The state before the observation.
         before: The observer of `observation` in that state.
-        reading: What the observation says.
-        observation: Any observation of a server.
+        reading: The parsed observation.
+        observation: An observation from a server.
     """
     if reading.ended_simulation:
         simulated = {name: _blank(other) for name, other in state.observers.items() if other.is_simulated}
         state = _forget_cluster(state, simulated)
         before = _blank(before)
 
-    # Any message can be the first: if its node is down, a demo server begins with an error.
+    # Check every message type: a demo server whose node is down sends an error first.
     events: tuple[Event, ...] = ()
     is_simulated = reading.frame is not None and bool(reading.frame.type) and reading.frame.simulated
     becomes_simulated = is_simulated and not before.is_simulated
@@ -71,7 +72,10 @@ def check_cluster(
 
 
 def _by_cluster_id(checked: IdentityCheck, observation: Observation) -> IdentityCheck:
-    """The cluster is the one that has responded first, since the monitor connects to all its members by itself."""
+    """Check the server's cluster ID against the other servers.
+
+    The first cluster to respond wins, since the monitor automatically connects to all of its members.
+    """
     state, before, reading, _events = checked
     cluster_ids = set()
     for observer in state.observers.values():
@@ -94,15 +98,15 @@ def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulate
     our_lists = _our_lists(state)
     our_members = frozenset[str]().union(*our_lists.values())
     if not its_members and reading.report.node not in state.members:
-        return IdentityCheck(state, before, reading, events)  # a missing list proves nothing
+        return IdentityCheck(state, before, reading, events)  # a missing member list is inconclusive
     if state.is_removed(before) and reading.report.node == state.last_known_node(before):
-        return IdentityCheck(state, before, reading, events)  # all members that it knows may have been replaced since
+        return IdentityCheck(state, before, reading, events)  # every member it lists may have been replaced
     has_other_gateways = any(name != before.name for name in our_lists)
     is_new_node = is_unconfigured(reading.report) and has_other_gateways and is_simulated == state.is_simulated
     if is_new_node or not its_members or not our_members or its_members & our_members:
         return IdentityCheck(state, _with_other_cluster(before, None), reading, events)
 
-    # The gateway lists none of our members. The group with more gateways, or else with more members, is the cluster.
+    # The member lists are disjoint. The group with more gateways wins, with member count as the tiebreaker.
     was_ours = our_lists.pop(before.name, None) is not None
     its_group = {
         name: replace(observer, other_cluster=None, report=MemberReport(members=reading.report.members))
@@ -115,7 +119,8 @@ def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulate
         is_same = before.other_cluster is not None and before.other_cluster.value == other.value
         return IdentityCheck(state, before if is_same else _with_other_cluster(before, other), reading, events)
 
-    # In the first seconds, the order of the responses is chance. `offline_changes.py` compares with the last run.
+    # Emit no event at startup, when the response order is arbitrary. `offline_changes.py` detects changes since the
+    # previous run.
     is_news = was_ours or any(has_waited(state, observer) for observer in state.observers.values())
     if is_news and not is_simulated:
         members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
@@ -124,9 +129,9 @@ def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulate
 
 
 def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
-    """Return the member list of each gateway of the known cluster.
+    """Return the member lists of the current cluster's gateways, keyed by observer name.
 
-    A gateway that is down still counts, or a stray one would take the place of a cluster in an outage.
+    Gateways that are down are included. Otherwise, a stray gateway could displace the cluster during an outage.
     """
     member_lists = {}
     for name, observer in state.observers.items():
@@ -144,17 +149,20 @@ def _switch_cluster(
     new: Mapping[str, ObserverState],
     observation: Observation,
 ) -> IdentityCheck:
-    """Make the `new` gateways the cluster, and the `old` ones, given by their member lists, another one."""
+    """Adopt the `new` gateways as the cluster, and mark the `old` gateways as foreign.
+
+    `old` maps observer names to member lists.
+    """
     state, before, reading, events = checked
     changed = dict(new)
     for name, members in old.items():
         other = Sourced("\n".join(sorted(members)), observation)
         changed[name] = replace(_blank(state.observers[name]), report=MemberReport(), other_cluster=other)
 
-    # The report begins again, so that nothing of the other cluster is compared with the next status.
+    # Reset the report, so that the next status is not compared with data from a different cluster.
     blank = replace(_blank(before), report=MemberReport(), other_cluster=None)
     report = MemberReport(reading.report.node, members=reading.report.members)
-    state = replace(_forget_cluster(state, changed), leaderships=())  # its leader was not elected in place of ours
+    state = replace(_forget_cluster(state, changed), leaderships=())  # switching clusters is not a leader change
     return IdentityCheck(state, blank, replace(reading, report=report), events)
 
 
@@ -166,7 +174,7 @@ def _listed(report: MemberReport, *, is_simulated: bool) -> frozenset[str]:
 
 
 def _was_real(state: ClusterState) -> bool:
-    """Return whether this run, or an earlier one of its journal, has seen a real cluster, and no simulation reports."""
+    """Return whether this or an earlier run monitored a real cluster, and no server is currently simulated."""
     observers = state.observers.values()
     if any(observer.is_simulated for observer in observers):
         return False

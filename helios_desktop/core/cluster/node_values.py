@@ -20,7 +20,7 @@ from helios_protocol.topics import Topic
 
 TURNED_OFF: Final = "Turned off"
 _POLLED_VALID_NS: Final = 35 * NS
-"""A polled value is valid for three periods of the slowest source."""
+"""Maximum age of a polled value, covering three polling intervals of the slowest source."""
 
 T = TypeVar("T")
 
@@ -31,8 +31,8 @@ class NodeContext:
     Args:
         node_id: A key of `state.nodes`.
         state: The cluster state.
-        health: The assessment of `state` at `now_ns`.
-        now_ns: The time up to which ages are counted.
+        health: The cluster's health at `now_ns`.
+        now_ns: The reference time for computing ages.
     """
 
     def __init__(self, node_id: str, state: ClusterState, health: ClusterHealth, now_ns: EpochNs) -> None:
@@ -58,7 +58,7 @@ class NodeContext:
 
     @property
     def is_stale(self) -> bool:
-        """Whether the node's last reports may no longer be true."""
+        """Whether the node's last reports may be out of date."""
         if off_since_ns(self.state, Topic.STATUS) is not None:
             return self.observer.connection.opened_ns is None or self.report.stopped is not None
         return self.member.is_lost or self.member.is_unknown or self.node.is_stale
@@ -78,10 +78,10 @@ class NodeValue(Generic[T]):
         read: Returns the value, or None if it is unknown.
         format: Formats a known value.
         topic: The subscription that delivers the value, if any.
-        priority: Puts the value on the cards. Narrow cards drop the highest numbers first.
+        priority: The priority on node cards, or None to omit the value. Narrow cards drop the highest numbers first.
         short_label: Replaces `label` on the cards.
         is_on_card: Limits a value with a `priority` to the nodes that can report it.
-        is_stale: Returns whether the value may no longer be true.
+        is_stale: Returns whether the value may be out of date.
         note: Explains a value that the node does not report itself.
     """
 
@@ -115,7 +115,7 @@ class NodeValue(Generic[T]):
 
 
 def reported_role(observer: ObserverState) -> str:
-    """Return the role that the observer's node last reported, such as `Follower`; "" if it is unknown."""
+    """Return the role that the observer's node last reported, such as `Follower`, or "" if unknown."""
     role = observer.report.role
     if role is None or role.value is Role.UNKNOWN:
         return observer.report.other_role
@@ -123,7 +123,7 @@ def reported_role(observer: ObserverState) -> str:
 
 
 def _lag(context: NodeContext) -> int | None:
-    """Return how many committed entries the node lacks or, as the leader, has not applied."""
+    """Return a follower's replication lag or the leader's apply lag, in committed entries."""
     status = context.status
     if status is None:
         return context.node.lag
@@ -180,7 +180,7 @@ def _uptime_ns(context: NodeContext) -> int | None:
 
 
 def _is_uptime_overdue(context: NodeContext) -> bool:
-    # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
+    # A gateway that pushes changes would report a new uptime (protocol docs, "Uptime Update").
     capabilities = context.observer.capabilities
     report = context.report.uptime
     if report is None or (capabilities.has_topics and capabilities.pushes_changes):
@@ -214,7 +214,8 @@ def _snapshot_age(context: NodeContext) -> str | None:
         if age_ms is not None:
             return f"{rough_age_text(elapsed_ns + age_ms * 1_000_000)} ago"
     elif report.observation.kind is Kind.FRAME:
-        # A pushed snapshot has a size. An index that changed between two timely statuses is new, too.
+        # The snapshot is known to be new if it was pushed (it then has a size), or if its index changed between two
+        # on-time statuses.
         steady_ns = context.observer.freshness.steady_ns
         if snapshot.size_bytes is not None or (steady_ns and report.at_ns > steady_ns):
             return f"{rough_age_text(elapsed_ns)} ago"

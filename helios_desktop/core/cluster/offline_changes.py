@@ -1,7 +1,7 @@
-"""Compares the first reports of a run with what the run before it saw last.
+"""Detect cluster changes that happened between two monitoring runs.
 
-What has changed in between gets the usual events, which say "by this time". A run begins with a tick that carries the
-earlier facts, so that a replay finds the same events.
+These changes produce the usual events, displayed as having happened "by" the time of detection. Each run starts with a
+tick that carries a summary of the previous run, so that a replay produces the same events.
 """
 
 from collections.abc import Iterator, Sequence
@@ -22,17 +22,18 @@ _SOURCE: Final = "last run"
 
 
 def last_seen_in(state: ClusterState) -> LastSeen | None:
-    """Return the members, leader and start times in the last state of a monitoring run, to pass to `first_tick`.
+    """Summarize a run's final state (members, leader and start times) for `first_tick`.
 
-    If the run never learned the members, return `state.last_seen` from the run before, which can be None.
-    For a simulation it is None, so that a real cluster is never compared with one.
+    Returns:
+        The summary. If the run never learned the members, this is the previous run's summary, if any. For simulations
+        it is None, so that a real cluster is never compared with a simulated one.
     """
     if state.is_simulated:
         return None
     if not state.members:
         return state.last_seen
 
-    # A fact that this run has not compared yet is passed on to the next run.
+    # Carry values that this run has not compared yet over to the next run.
     pending = state.last_seen or LastSeen(0)
     members = () if _hides_members(state) else tuple(state.members)
     observers = state.observers.values()
@@ -56,7 +57,7 @@ def last_seen_in(state: ClusterState) -> LastSeen | None:
 def first_tick(at_ns: EpochNs, seen: LastSeen) -> Observation:
     """Return a tick at `at_ns` that carries `seen`, the result of `last_seen_in` for the previous run.
 
-    Fold this tick first in a new run, so that the changes between the two runs become events.
+    Apply this tick first in a new run, so that the changes between the two runs become events.
     """
     return Observation(
         observer=MONITOR,
@@ -71,15 +72,15 @@ def first_tick(at_ns: EpochNs, seen: LastSeen) -> Observation:
 def compare_with_last_run(
     state: ClusterState, events: Sequence[Event], observation: Observation
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Add what has changed since the last run to the events of an observation. Each fact is compared once.
+    """Append events for changes since the previous run. Each value in `state.last_seen` is compared only once.
 
     Args:
         state: The state after the observation.
         events: The events found for the observation so far.
-        observation: Any observation. A `first_tick` supplies the facts of the last run.
+        observation: Any observation. A `first_tick` supplies the previous run's summary.
 
     Returns:
-        The state, whose `last_seen` has the facts that remain to be compared, and `events` followed by the new events.
+        The state, with the compared values removed from `last_seen`, and `events` followed by the new events.
     """
     is_tick = observation.kind is Kind.TICK
     seen = state.last_seen
@@ -92,7 +93,8 @@ def compare_with_last_run(
     state = replace(state, earlier_nodes=seen.nodes_by_server)
 
     if seen.members and state.members and state.members.keys().isdisjoint(seen.members) and not _hides_members(state):
-        # A stray node may have responded first, so the others get time. If none is known, there is nothing to compare.
+        # A stray node may have responded first, so wait for the others. If the member lists still do not overlap, there
+        # is nothing to compare.
         observers = state.observers.values()
         have_all_responded = all(observer.report.status or observer.other_cluster for observer in observers)
         is_due = have_all_responded or any(has_waited(state, observer) for observer in observers)
@@ -118,7 +120,7 @@ def compare_with_last_run(
 
 
 def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observation) -> tuple[LastSeen, list[Event]]:
-    """Return the facts that cannot be compared yet, and the events of the others."""
+    """Compare the term, members and start times, and return the values still pending and the resulting events."""
     events: list[Event] = []
 
     if seen.term and seen.leader is None:
@@ -176,7 +178,7 @@ def _start_times(state: ClusterState) -> dict[str, int]:
 
 
 def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
-    """Return the event of a run's first leader, as an election if there was one."""
+    """Add the previous leader to a run's first leader event if an election happened between the runs."""
     is_elected = seen.term < new.term if seen.term and new.term else seen.leader != new.new_leader
     if not is_elected or event.after_ns is not None:
         return event
@@ -184,7 +186,7 @@ def _first_leader(seen: LastSeen, event: Event, new: LeaderChange) -> Event:
 
 
 def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> Iterator[Event]:
-    """Yield a `cluster_reset` if the term has fallen. No election lowers the term (Raft paper, figure 2)."""
+    """Yield a `cluster_reset` event if the term decreased, which no election can cause (Raft paper, figure 2)."""
     if state.term and seen.term and state.term < seen.term:
         body = ClusterReset(seen.term, state.term, seen.commit_index, _commit_index(state))
         event = inferred("cluster_reset", "", body, observation, before=None)
@@ -192,13 +194,19 @@ def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> It
 
 
 def has_waited(state: ClusterState, observer: ObserverState) -> bool:
-    """Return whether the others had time to report since this one did. A partitioned member can be far behind."""
+    """Return whether `observer` has been reporting for a full status period.
+
+    This gives the other servers time to report, in case this member is partitioned and far behind.
+    """
     steady_since_ns = observer.freshness.steady_ns or state.now_ns
     return state.now_ns - steady_since_ns >= observer.capabilities.status_period_ns
 
 
 def _trusted_lister(state: ClusterState) -> ObserverState | None:
-    """Return the leader's observer, or another one once the leader had time to report: its list may lag behind."""
+    """Return an observer whose member list can be trusted, or None.
+
+    A follower's list may be outdated, so it is used only after the leader has had time to report.
+    """
     if state.members and not _hides_members(state):
         for observer in state.active_observers:
             is_trusted = observer.node == state.health.leader or has_waited(state, observer)

@@ -1,4 +1,4 @@
-"""What is known about one cluster: its state, its latest events and the data of its graphs."""
+"""In-memory read model of a cluster: current state, recent events and time series."""
 
 from collections.abc import Callable
 from functools import partial
@@ -18,13 +18,13 @@ from helios_protocol.timestamps import EpochNs
 
 Listener = Callable[[Observation, tuple[Event, ...]], None]
 StoredEvents = tuple[Event, ...] | None
-"""The events that another version has derived from an observation; None if the fold is to derive them."""
+"""Events that another version recorded for an observation, or None to let the reducer derive them."""
 
 
 def apply_as_recorded(
     state: ClusterState, observation: Observation, stored: StoredEvents
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Fold an observation, and keep the conclusions of the version that recorded it.
+    """Apply an observation, preserving the events and incidents from the version that recorded it.
 
     Args:
         state: The state before the observation.
@@ -51,10 +51,10 @@ class ClusterProjection:
     The arguments are also attributes.
 
     Args:
-        state: Replaced with every observation, so that it can be compared by identity.
-        log: The latest events; changed in place.
-        series: The data of the graphs; changed in place.
-        is_restored: The state derives from a checkpoint. If `apply` fails, it then retries once with a state
+        state: The current state. It is replaced on every observation, so it can be compared by identity.
+        log: Recent events, updated in place.
+        series: Time series for the graphs, updated in place.
+        is_restored: Whether the state came from a checkpoint. If so, a failed `apply` is retried once with a state
             rebuilt from the servers' last reports.
     """
 
@@ -69,7 +69,7 @@ class ClusterProjection:
 
         Args:
             observation: The next observation.
-            stored: The events that another version of this program recorded for the observation, to use instead
+            stored: The events that another version of the application recorded for the observation, to use instead
                 of deriving them again. None derives the events.
 
         Returns:
@@ -87,10 +87,10 @@ class ClusterProjection:
 
 
 def blank_projection(now_ns: EpochNs, first_event: int = 0) -> ClusterProjection:
-    """Return the projection of a cluster about which nothing is known yet.
+    """Create an empty projection.
 
     Args:
         now_ns: The time of the initial state.
-        first_event: The number that the first event gets.
+        first_event: The sequence number of the first event.
     """
     return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(start=first_event), SeriesStore())

@@ -1,18 +1,18 @@
-"""The fold: what is known about a cluster after one more observation, and which events follow from it.
+"""Pure reducer that applies an observation to the cluster state and returns the resulting events.
 
-Whatever its source, an observation passes these stages, in this order:
+Every observation passes through these stages, regardless of its source:
 
-1. read it into the report of its member              the `Reader` of its source
-2. limit its lists, and make its names safe           `ingest/sanitize.py`
-3. ignore it if it is about another cluster           `identity.py`
-4. count it, and find gaps in the messages            `ingest/connection_stats.py`
-5. infer events from what changed in the report       `ingest/inferred_events.py`, `ingest/latency_spikes.py`
-6. deduplicate events that were reported twice        `ingest/duplicates.py`
-7. update the one view of the cluster                 `evaluation.py`
-8. find what has changed since the last run           `offline_changes.py`
+1. Parse it into a member report                      the source's `Reader`
+2. Enforce size limits and sanitize names             `ingest/sanitize.py`
+3. Discard reports from other clusters                `identity.py`
+4. Update message counters and detect gaps            `ingest/connection_stats.py`
+5. Infer events from changes in the report            `ingest/inferred_events.py`, `ingest/latency_spikes.py`
+6. Deduplicate events                                 `ingest/duplicates.py`
+7. Evaluate cluster health                            `evaluation.py`
+8. Detect changes since the previous run              `offline_changes.py`
 
-The fold is pure and total: the same observations give the same states and events, live and in a replay, and no
-observation raises an exception. A part of the state that did not change stays the same object.
+The same observations always produce the same states and events, whether live or replayed, and no observation causes an
+exception. Unchanged parts of the state keep their object identity.
 """
 
 from typing import Any, Final, NamedTuple
@@ -67,7 +67,7 @@ from helios_protocol.message_types import PUSHED
 from helios_protocol.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 
 MAX_OBSERVERS: Final = MAX_MEMBERS + 32
-"""Beyond this, the observers of removed members are forgotten."""
+"""Observer count at which closed observers, such as those of removed members, start to be evicted."""
 _MAX_ERROR_LENGTH: Final = 1_000
 _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUSED})
 
@@ -75,7 +75,7 @@ ReducerResult = tuple[ClusterState, tuple[Event, ...]]
 
 
 class _Update(NamedTuple):
-    """What an observation has done to its observer. `state` still has `before`."""
+    """Observer update passed between the reducer's stages. `state` still contains `before`."""
 
     state: ClusterState
     before: ObserverState
@@ -86,9 +86,9 @@ class _Update(NamedTuple):
 
     @property
     def message(self) -> DecodedFrame | None:
-        """The message that the server pushed; None if there is none, or if it arrived before.
+        """The message that the server pushed, or None if there is none or it is a duplicate.
 
-        Nor does it count if our gateway only says that it cannot resume, as after each restart: the gap shows that.
+        Our gateway's "cannot resume" error, sent after every restart, is also omitted because the gap event covers it.
         """
         frame = self.reading.frame
         is_reply = self.reading.is_resumed is False and frame is not None and type(frame.body) is ServerError
@@ -105,10 +105,10 @@ def apply_observation(state: ClusterState, observation: Observation) -> ReducerR
 
     Args:
         state: The state after the previous observation; `ClusterState()` for the first.
-        observation: The next observation. Incidents begin and end only at ticks, which should come once per second.
+        observation: The next observation. Incidents open and close only on ticks, which should arrive once per second.
 
     Returns:
-        The new state, and the events. The event of a message itself comes before the events that follow from it.
+        The new state and the resulting events. A message's own event precedes any events inferred from it.
     """
     last_ns = state.now_ns
     is_tick = observation.kind is Kind.TICK
@@ -149,7 +149,7 @@ def apply_observation(state: ClusterState, observation: Observation) -> ReducerR
     return _remember(state, events, before.name, missing)
 
 
-# --- The stages -------------------------------------------------------------------------------------------------------
+# --- Stages -----------------------------------------------------------------------------------------------------------
 
 
 def _read(state: ClusterState, observer: ObserverState, observation: Observation) -> ParseResult[Any]:
@@ -168,7 +168,7 @@ def _count(
     change: ConnectionChange | None,
     observation: Observation,
 ) -> _Update:
-    """Apply the reading to its observer, and count it there."""
+    """Apply a parse result to its observer and update the observer's statistics."""
     after = apply_reading(before, reading, observation)
     is_other_node = before.report.status is not None and after.node not in (None, before.node)
     if is_other_node and after.capabilities.has_topics:
@@ -180,7 +180,7 @@ def _count(
     update = _Update(state, before, after, reading, change, observation)
     body = None if update.message is None else update.message.body
     if type(body) is ServerError and not body.node_stopped:
-        # The state keeps the message as evidence, and goes into every checkpoint.
+        # Drop the text of long messages: evidence is part of the state, so it ends up in every checkpoint.
         evidence = observation if len(observation.text) <= _MAX_ERROR_LENGTH else replace(observation, text="")
         error = Sourced(sanitize_line(message_summary(body)), evidence)
         return update._replace(after=replace(after, error=error))
@@ -195,7 +195,7 @@ def _find_rises(update: _Update) -> tuple[_Update, list[Event]]:
 
 
 def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
-    """Return the state with the new observer, and the events of its connection, its gaps and its subscription."""
+    """Store the updated observer, and return the new state with any connection, gap and subscription events."""
     state, before, after, reading, change, observation = update
     events = [] if change is None else _connection_events(state, before, change, observation)
     if after.is_late and not before.is_late and not state.is_removed(after):
@@ -219,7 +219,12 @@ def _infer_events(update: _Update) -> list[Event]:
 
 
 def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
-    """Return the event of the message, the earlier events that a status completes, and what the message left out."""
+    """Create the message's event and merge it with earlier reports of the same change.
+
+    Returns:
+        The message's event (a list of at most one), earlier events completed by a new status, and the name of the field
+        that the message omitted, or "".
+    """
     state, before, after, _reading, _change, observation = update
     completed = list(complete_pushes(state, after, observation)) if update.has_new_status else []
     message = update.message
@@ -234,7 +239,7 @@ def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
 
 
 def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
-    """Update the view, if the observation may have changed it. `state` already has the new observer."""
+    """Re-evaluate health if the observation may have changed it. `state` already contains the updated observer."""
     old, before, after, reading, _change, observation = update
     if not state.has_peer_reports and after.report.reports_on_peers:
         state = replace(state, has_peer_reports=True)
@@ -266,7 +271,7 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
     return state, events
 
 
-# --- Their helpers ----------------------------------------------------------------------------------------------------
+# --- Helpers ----------------------------------------------------------------------------------------------------------
 
 
 def _is_log_import(state: ClusterState, observation: Observation, change: ConnectionChange | None) -> bool:
@@ -280,14 +285,14 @@ def _is_log_import(state: ClusterState, observation: Observation, change: Connec
 
 
 def _remove_observer(state: ClusterState, change: ConnectionChange, observation: Observation) -> ReducerResult:
-    """Forget an address that the user has removed. Its node stays a member, and open incidents continue."""
+    """Remove the observer for an address that the user deleted. Membership and open incidents are unaffected."""
     observer = _observer(state, observation.observer, change.source)
     events = _connection_events(state, observer, change, observation)
     gaps, ended_gap = end_gap(state.gaps, state.now_ns, observer.name, "disconnected")
     if ended_gap is not None:
         events.append(gap_event(ended_gap, _node_of(state, observer), observation))
 
-    # The view is updated first, so that a period without data begins at this observer's last status.
+    # Evaluate health before the removal, so that any no-data span starts at this observer's last status.
     observers = {**state.observers, observer.name: _enter_phase(observer, change, observation)}
     state = replace(state, observers=observers, gaps=gaps, outdated=DirtyLevel.VERDICT)
     state, view_events = evaluation.evaluate_health(state, observation)
@@ -297,7 +302,10 @@ def _remove_observer(state: ClusterState, change: ConnectionChange, observation:
 
 
 def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
-    """Forget the observer that was closed first, if there are too many. Changing member lists add them without end."""
+    """Evict the oldest closed observer when the limit is reached.
+
+    Membership changes would otherwise add observers without bound.
+    """
     if len(state.observers) < MAX_OBSERVERS or observer in state.observers:
         return state
 
@@ -308,7 +316,7 @@ def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
 
 
 def _observer(state: ClusterState, name: str, announced_source: str) -> ObserverState:
-    """Return the observer with this name; a new one if there is none, or if it announces another source."""
+    """Get or create the named observer, reinitializing its reader state if it announces a different source."""
     observer = state.observers.get(name)
     if announced_source in READERS:
         source = announced_source
@@ -326,7 +334,7 @@ def _observer(state: ClusterState, name: str, announced_source: str) -> Observer
 
 
 def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState:
-    """Give the observers of members that have never responded their node, if `report` lists their address."""
+    """Assign node IDs to observers that have never responded, by looking up their addresses in the member list."""
     nameless_observers = [
         observer
         for observer in state.observers.values()
@@ -352,7 +360,7 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, observation:
     if was_connected and change.phase not in CONNECTED:
         observer = close_connection(observer)
     if observer.is_balanced and change.phase is Phase.SYNCING:
-        observer = replace(observer, report=MemberReport())  # only its first status says which node this is
+        observer = replace(observer, report=MemberReport())  # the node is unknown until the first status
     if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
         observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
 
@@ -401,7 +409,7 @@ def _connection_events(
         event_types.append("connection_failed")
     is_rejected_while_live = change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE
     is_rejected = change.phase is Phase.REJECTED or is_rejected_while_live
-    if is_rejected and change.diagnosis is not Diagnosis.LOGIN_REQUIRED:  # that was only our attempt without a login
+    if is_rejected and change.diagnosis is not Diagnosis.LOGIN_REQUIRED:  # ignore the anonymous first attempt
         event_types.append("connection_rejected")
 
     body = ConnectionEvent(change.phase, change.cause, change.detail, change.attempt, change.retry_at_ns)
@@ -414,7 +422,7 @@ def _connection_events(
 
 
 def _remember(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
-    """Remember events that another report may complete, and count what was inferred from this observer's reports."""
+    """Store events that a later report may complete, and update the observer's inferred and confirmed counts."""
     state = remember_events(state, events, missing)
 
     inferred = 0
@@ -436,7 +444,10 @@ def _remember(state: ClusterState, events: list[Event], observer_name: str, miss
 
 
 def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> ReducerResult:
-    """Judge the reports that arrived before a sleep as of `last_ns`. With late timers, no tick finds them valid."""
+    """Evaluate reports received just before a suspend, as of `last_ns`.
+
+    When timers fire late, these reports would otherwise expire before any tick evaluated them.
+    """
     if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
         return state, ()
     judged_state, events = evaluation.evaluate_health(replace(state, now_ns=last_ns), observation)
@@ -444,7 +455,7 @@ def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observati
 
 
 def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
-    """Apply a tick: update rates, detect timeouts, and compute the view."""
+    """Apply a tick: update rates, detect timeouts and evaluate health."""
     now_ns = observation.received_ns
     is_imported = state.logged_until_ns is not None and not state.observers  # imports have pauses between ticks
     suspension = None if is_imported else inferred_events.monitor_suspended(state, observation)
@@ -461,7 +472,7 @@ def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
             continue
 
         if suspension is not None:
-            continue  # while this machine was suspended, no status could arrive
+            continue  # no status could arrive while the monitor was suspended
 
         event = inferred_events.status_timeout(after, observation)
         # Another server may still report the same node.
@@ -480,7 +491,7 @@ def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:
-    """Return the observed node. Before the first status, that is the one in `?node=`."""
+    """Return the observer's node ID, falling back to its `?node=` parameter before the first status."""
     if observer.node is not None:
         return observer.node
     return observer.name if observer.name in state.members else ""

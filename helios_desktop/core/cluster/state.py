@@ -1,9 +1,10 @@
-"""What is known about one cluster: frozen values, each with the observation that reported it.
+"""Immutable data types that make up the cluster state.
 
-The state is kept per observer and merged into one view. `reducer.py` creates a new state from an old one and an
-observation. A part that did not change stays the same object, so that a widget can compare by identity.
+Reported values are stored per observer, along with their source observation, and merged into a cluster-wide view.
+`reducer.py` derives each state from the previous state and an observation. Unchanged parts keep their object identity,
+so widgets can detect changes with `is`.
 
-All `*_ns` are nanoseconds; times are those of this machine's clock, since the Unix epoch.
+All `*_ns` fields are in nanoseconds. Timestamps are Unix times from the local clock.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -35,30 +36,31 @@ from helios_protocol.timestamps import NS, DurationNs, EpochNs, OffsetNs, TimeKi
 from helios_protocol.topics import Topic
 
 STALE_AFTER_NS: Final = 2 * STATUS_PERIOD_NS + NS
-"""A status is stale after two missed periods, plus a second for the network."""
+"""Age at which a status becomes stale: two status periods, plus one second for network delay."""
 _EARLY_NS: Final = NS // 2
-"""A periodic message can seem this much too early, because the one before it was late."""
+"""Tolerance for a periodic message that appears early because the previous one was delayed."""
 MAX_SPANS: Final = 2_000
 MAX_MESSAGE_TYPES: Final = 32
 NO_ANSWER: Final = frozenset(
     {Cause.REFUSED, Cause.UNREACHABLE, Cause.TIMEOUT, Cause.NO_RESPONSE, Cause.SERVER_CLOSED, Cause.SILENT}
 )
-"""A dead server causes these failures. All others need one that responds, or are the monitor's own."""
+"""Connection failures consistent with a dead server. All others imply a live server or a local problem."""
 NOT_CONNECTED: Final = frozenset({Phase.IDLE, Phase.CLOSED})
-"""In these phases, the monitor does not try to connect."""
+"""Phases in which the monitor does not try to connect."""
 
 
 class TopicState(Struct, frozen=True, gc=False):
-    """One subscription of an observer.
+    """State of an observer's subscription to one topic.
 
     Attributes:
-        requested: Whether our last `subscribe` included the topic. A client that never subscribed gets all topics.
-        requested_ns: When the request was sent; None if there was none.
-        resumed_ns: When the topic was last turned on again; 0 for never. No message was due before that.
-        is_confirmed: Messages confirm the subscription, or their absence for two periods confirms the unsubscribe.
-        count: Messages since the session began.
+        requested: Whether the last `subscribe` included the topic. A client that never subscribed gets all topics.
+        requested_ns: Time of that request, or None if none was sent.
+        resumed_ns: Time at which the topic was last re-enabled, or 0. No messages are expected before then.
+        is_confirmed: Whether the request took effect: a message arrived after subscribing, or none arrived for two
+            periods after unsubscribing.
+        count: Number of messages since the session started.
         rate_hz: Messages per second over the last ten seconds.
-        last_seen_ns: When the last message arrived; None before the first.
+        last_seen_ns: Arrival time of the last message, if any.
     """
 
     requested: bool = True
@@ -83,12 +85,12 @@ class RateSample(Struct, frozen=True, gc=False):
 
 
 class CounterSample(Struct, frozen=True, gc=False):
-    """The value of a counter at `at_ns`, from which its next rate is computed.
+    """Timestamped counter value, used to compute a rate.
 
     Attributes:
-        delay_ns: As in `SenderClock`.
-        is_starting: For a commit index: the node may have restarted, and has had no leader since. The index is not
-            persistent, so it can be that of an old snapshot.
+        delay_ns: Relative transit delay; see `SenderClock`.
+        is_starting: Whether the node may have restarted and has had no leader since. Only used for the commit index,
+            which is not persisted and may therefore come from an old snapshot.
     """
 
     at_ns: EpochNs
@@ -98,21 +100,22 @@ class CounterSample(Struct, frozen=True, gc=False):
 
     @property
     def sent_ns(self) -> EpochNs:
-        """When the value would have arrived if all messages took equally long."""
+        """Arrival time, corrected for variation in transit delay."""
         return self.at_ns - self.delay_ns
 
 
 class SenderClock(Struct, frozen=True, gc=False):
-    """How the timestamps of one kind of message relate to their arrival. See `next_clock`.
+    """Mapping from sender timestamps to local arrival times for one message type. See `next_clock`.
 
     Attributes:
-        delay_ns: How much longer than the first message the last one took. It can be negative.
-        timestamp_us: The last timestamp, in microseconds since the Unix epoch.
-        earliest_ns: The earliest arrival, with that delay, of a message that was sent exactly at the timestamp.
-        latest_ns: The latest such arrival; 0 before the first timestamp. The two differ only with whole seconds.
-        advanced_ns: When the timestamp last grew; 0 if it has not since the start or a jump.
-        arrived_ns: When the last timestamp arrived.
-        silence_ns: The longest time between two messages while the timestamp stands still.
+        delay_ns: Transit time of the last message relative to the first. May be negative.
+        timestamp_us: Last timestamp, in microseconds since the Unix epoch.
+        earliest_ns: Lower bound on the arrival time of a message sent exactly at that timestamp, given `delay_ns`.
+        latest_ns: Corresponding upper bound, or 0 before the first timestamp. The bounds differ only if timestamps have
+            one-second resolution.
+        advanced_ns: Time at which the timestamp last advanced, or 0 if it has not since startup or a clock jump.
+        arrived_ns: Arrival time of the last timestamp.
+        silence_ns: Longest interval between messages while the timestamp was unchanged.
     """
 
     delay_ns: DurationNs = 0
@@ -125,18 +128,18 @@ class SenderClock(Struct, frozen=True, gc=False):
 
 
 class MessageCounters(Struct, frozen=True, gc=False):
-    """Data quality of one observer: counts since its session began.
+    """Data quality counters for one observer, cumulative over its session.
 
     Attributes:
         by_type: Messages by type; the types beyond `MAX_MESSAGE_TYPES` are counted together as "other".
         unknown: Messages of an unknown type.
-        partly_parsed: Messages and REST responses with a part that was left out, because its type or size was wrong.
+        partly_parsed: Messages and REST responses in which a field was skipped because of an invalid type or size.
         out_of_order: Messages that were stale or arrived twice, and were ignored.
         missed_statuses: Status messages that should have arrived and did not. An estimate, because only the demo
             gateway numbers its messages.
         rest_responses: All REST responses.
         rest_failures: REST responses with an error status.
-        pushed: Changes of roles, members, snapshots and metrics that the server reported.
+        pushed: Role, membership, snapshot and metric changes that the server reported.
         inferred: Changes of these kinds that the monitor inferred.
         confirmed: Inferred changes that the server reported as well.
     """
@@ -156,11 +159,11 @@ class MessageCounters(Struct, frozen=True, gc=False):
 class ConnectionState(Struct, frozen=True, gc=False):
     """The monitor's connection to one server.
 
-    The fields from `phase` to `token_expires_at_ns` are those of the `ConnectionChange` in `changed`.
+    The fields from `phase` to `token_expires_at_ns` are copied from the `ConnectionChange` in `changed`.
 
     Attributes:
-        detail: The error text of the system or the server, without secrets; "" if there is none.
-        attempt: How many attempts to connect have failed in a row.
+        detail: Error message from the OS or the server with secrets redacted, or "".
+        attempt: Number of consecutive failed connection attempts.
     """
 
     phase: Phase = Phase.IDLE
@@ -171,77 +174,77 @@ class ConnectionState(Struct, frozen=True, gc=False):
     retry_at_ns: EpochNs | None = None
     token_expires_at_ns: EpochNs | None = None
     changed: Observation | None = None
-    """The last observation about the connection; None before the first."""
+    """Most recent connection observation, if any."""
     since_ns: EpochNs | None = None
-    """When the phase began. Another cause or attempt in the same phase does not change this time."""
+    """Start time of the current phase. A new cause or attempt within the phase does not reset it."""
     opened_ns: EpochNs | None = None
-    """When the connection became live; None unless the phase is in `CONNECTED`."""
+    """Time at which the connection became live, or None if the phase is not in `CONNECTED`."""
     epoch: int = 0
     """The `Observation.epoch` of the last observation."""
     failure: Cause = Cause.NONE
-    """Why the last attempt failed, also during the next one; `UNREACHABLE` if a proxy does not reach the server."""
+    """Cause of the last failure, retained during retries. `UNREACHABLE` if a proxy cannot reach the server."""
     lost_ns: EpochNs | None = None
-    """When the first of the present failures happened. Both are cleared when a message arrives again."""
+    """Time of the first consecutive failure. Cleared along with `failure` when messages resume."""
     login_path: str = ""
-    """Where the last login worked; "" before the first. The path outlasts the connection."""
+    """URL path of the last successful login, or "". Preserved across reconnects."""
     is_catching_up: bool = False
-    """The server is sending what the monitor missed. This ends with the next pong, or with the connection."""
+    """Whether the server is resending missed messages. Cleared by the next pong or a disconnect."""
     connected_ns: EpochNs = 0
-    """Since when no message can have been missed. A handover to a new token does not change it."""
+    """Start of uninterrupted message delivery. A handover to a new token does not reset it."""
 
 
 class Traffic(Struct, frozen=True, gc=False):
-    """Statistics of the messages from one server. The counts only grow, also across reconnects."""
+    """Message statistics for one server. Counts accumulate across reconnects."""
 
     last_ns: EpochNs | None = None
-    """When the last message of any type arrived; None while `messages` is 0."""
+    """Arrival time of the last message of any type, or None if none has arrived."""
     messages: int = 0
     malformed: int = 0
-    """How many of `messages` were malformed."""
+    """Number of malformed messages, which are included in `messages`."""
     lost: int = 0
-    """The number of gaps, each of at least one message."""
+    """Number of gaps in the message stream. Each gap covers at least one message."""
     counters: MessageCounters = MessageCounters()
     topics: Mapping[Topic, TopicState] = MappingProxyType({topic: TopicState() for topic in Topic})
-    """Always has every topic, in the order of `Topic`."""
+    """Subscription state by topic. Always contains every topic, in `Topic` order."""
     rate_samples: tuple[RateSample, ...] = ()
-    """The message counts at the last ticks, oldest first."""
+    """Message counts at recent ticks, oldest first."""
     rtt_ns: DurationNs | None = None
     """The round trip time of the last ping."""
     clock_offset_ns: OffsetNs | None = None
-    """The server's clock minus ours at the last ping, as the smallest possible offset; 0 if within the round trip."""
+    """Smallest clock offset (server minus local) consistent with the last ping, or 0 if within the round-trip time."""
 
     @property
     def not_understood(self) -> int:
-        """The messages and responses that were malformed or had an unknown type. A skipped field does not count."""
+        """Number of messages and responses that were malformed or of unknown type. Skipped fields do not count."""
         return self.malformed + self.counters.unknown
 
 
 class Freshness(Struct, frozen=True, gc=False):
-    """Whether the statuses of one server arrive on time. Each status clears `is_stale` and `is_silent`."""
+    """Timeliness of a server's status messages. Each new status clears `is_stale` and `is_silent`."""
 
     last_status_ns: EpochNs | None = None
-    """When the last status arrived; None before the first."""
+    """Arrival time of the last status, if any."""
     steady_ns: EpochNs | None = None
-    """Since when no status has been late; None before the first."""
+    """Start of the current streak of on-time statuses, or None before the first status."""
     is_stale: bool = True
-    """There was no status on this connection, or none for `ObserverState.stale_after_ns`."""
+    """Whether no status has arrived on this connection, or within `ObserverState.stale_after_ns`."""
     is_silent: bool = False
-    """There was a `status_timeout` event, and no `status_resumed` since."""
+    """Whether a `status_timeout` event was emitted without a subsequent `status_resumed`."""
 
 
 class IntervalMean(Struct, frozen=True, gc=False):
-    """The mean latency of one kind of RPC between two messages, derived from cumulative statistics.
+    """Mean latency of one RPC type between two messages, derived from cumulative statistics.
 
-    Start with `IntervalMean()`, and call `next_mean` for each latency message. A server may report a sliding
-    window instead of totals, so there is a mean only after several messages were consistent with totals.
+    Start with `IntervalMean()` and call `next_mean` for each latency message. A server may report a sliding window
+    instead of totals, so a mean is only computed after several messages have been consistent with totals.
 
     Attributes:
-        fits: Counts the consistent pairs of messages. An inconsistent pair sets it far below 0.
-        digits: The most decimal places in a reported average, from which the rounding error is estimated.
-        mean_ms: The mean of the RPCs between the last two counts; None if there was none, if `fits` is too low,
-            or if the rounding error is too large.
-        earlier: The count and the average in milliseconds of the earlier of the two messages that give `mean_ms`.
-        called_ns: When a message last had another count.
+        fits: Number of consistent message pairs. An inconsistent pair resets it to a large negative value.
+        digits: Maximum number of decimal places seen in a reported average, used to estimate the rounding error.
+        mean_ms: Mean latency over the last interval, or None if there were no RPCs, `fits` is too low, or the rounding
+            error is too large.
+        earlier: Reported count and average (in milliseconds) at the start of that interval.
+        called_ns: Time at which the reported count last changed.
     """
 
     fits: int = 0
@@ -252,15 +255,15 @@ class IntervalMean(Struct, frozen=True, gc=False):
 
 
 class LatencyLevel(Struct, frozen=True, gc=False):
-    """The baseline latency of one peer or kind of RPC, against which rises are detected.
+    """Baseline latency of one peer or RPC type, used to detect spikes.
 
     Attributes:
-        usual_ms: The last values outside of rises, oldest first.
-        rise: The ongoing rise, if any.
-        last_ns: When the last value arrived; 0 before the first.
-        has_totals: True if the server reports averages since its start. The values are then the computed
-            means between two messages (`IntervalMean`). Otherwise, they are as reported.
-        intervals_ns: The time before each of `usual_ms`.
+        usual_ms: Recent samples, excluding spikes, oldest first.
+        rise: The ongoing spike, if any.
+        last_ns: Arrival time of the last sample, or 0.
+        has_totals: Whether the server reports cumulative averages. If so, samples are per-interval means
+            (`IntervalMean`) instead of the reported values.
+        intervals_ns: Interval preceding each sample in `usual_ms`.
     """
 
     usual_ms: tuple[float, ...] = ()
@@ -271,7 +274,7 @@ class LatencyLevel(Struct, frozen=True, gc=False):
 
 
 class ObserverState(Struct, frozen=True, gc=False):
-    """What a gateway or an etcd member has reported, and how its reports reach the monitor.
+    """Latest report and connection state of one gateway or etcd member.
 
     `name` identifies the connection, and is its key in `ClusterState.observers`. For the member's ID, use `node`.
     """
@@ -281,35 +284,35 @@ class ObserverState(Struct, frozen=True, gc=False):
     """A key of `SOURCES`."""
     capabilities: Capabilities = Capabilities()
     memory: object = None
-    """The private state of the source; only its reader knows the type."""
+    """Source-specific parser state, opaque to everything but the source's reader."""
 
     report: MemberReport = MemberReport()
-    """Outlasts the connection: `freshness` says whether the report is current."""
+    """Latest report, retained after a disconnect. Check `freshness` to see whether it is current."""
     is_simulated: bool = False
-    """The last message said that the cluster is simulated."""
+    """Whether the last message was marked as simulated."""
     is_balanced: bool = False
-    """Its address has led to more than one node, as that of a load balancer does."""
+    """Whether different nodes have responded at this address, as happens behind a load balancer."""
     raft_disabled: Sourced[str] | None = None
-    """The REST response that said that Raft is not enabled. A status or the end of the connection clears it."""
+    """REST response indicating that Raft is disabled. Cleared by a status or a disconnect."""
     other_cluster: Sourced[str] | None = None
-    """The id of the server's cluster, if the other servers have another id. `report` then has no status."""
+    """The server's cluster ID or member list, if it belongs to a different cluster. `report` then has no status."""
     status_clock: SenderClock = SenderClock()
     metrics_clock: SenderClock = SenderClock()
-    """Each kind of message has its own clock, because a server may write their timestamps in different ways."""
+    """Sender clock for metrics. Separate from `status_clock`, since timestamps may differ by message type."""
     resent_ns: EpochNs = 0
-    """When our gateway last sent the present metrics again, whose age is unknown; 0 for never."""
+    """Time at which our gateway last resent its current metrics, whose age is unknown, or 0 if it never did."""
     commit_sample: CounterSample | None = None
-    """The commit index from which the next rate of commits is computed."""
+    """Previous commit index sample, used to compute the commit rate."""
     interval_means: Mapping[str, IntervalMean] = MappingProxyType({})
-    """The mean latency between two messages, for each kind of RPC whose last latency has no percentiles."""
+    """Per-interval mean latency for each RPC type that is reported without percentiles."""
     latency_levels: Mapping[str, LatencyLevel] = MappingProxyType({})
-    """The baseline latency for each kind of RPC, unless the server reports on each follower."""
+    """Baseline latency by RPC type. Unused if the server reports per-follower latency."""
     not_understood: Sourced[str] | None = None
-    """The beginning of the last message that was not understood, and the reason as a phrase."""
+    """Reason why the last unparsable message was rejected, with the truncated message as its source."""
     skipped: str = ""
-    """The fields that were last left out of a message, because their type or size was wrong."""
+    """Fields most recently skipped because of an invalid type or size."""
     error: Sourced[str] | None = None
-    """The last `error` message of the server."""
+    """The server's last `error` message."""
 
     connection: ConnectionState = ConnectionState()
     traffic: Traffic = Traffic()
@@ -317,41 +320,45 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def node(self) -> str | None:
-        """The id of the member that this server reports on; None until that is known."""
+        """ID of the member that this server reports on, or None if not yet known."""
         return self.report.node
 
     @property
     def server(self) -> str:
-        """The word for this server in texts for the user: "member" or "server"."""
+        """User-facing term for this server: "member" or "server"."""
         return self.capabilities.server
 
     @property
     def valid_ns(self) -> int:
-        """How long a report counts as current after it was received: the status period plus 2 s."""
+        """Maximum age at which a report is valid evidence: one status period plus 2 s."""
         return self.capabilities.status_period_ns + 2 * NS
 
     @property
     def stale_after_ns(self) -> int:
-        """How long the values of a status are shown as current: until two more should have arrived."""
+        """Age at which status values are displayed as stale: two status periods plus 1 s."""
         return 2 * self.capabilities.status_period_ns + NS
 
     @property
     def is_refused(self) -> bool:
-        """Whether nothing listens at the address of this member's own server."""
-        # A connection with `?node=` has the node's name. If that is refused, it is the gateway of all nodes.
-        # In recordings made over SSH, a host often has the name of its member, too.
+        """Whether the member's own server is refusing connections."""
+        # A `?node=` connection is named after its node, but a refusal comes from the gateway shared by all nodes.
+        # Matching names are not enough to detect this: in recordings made over SSH, hosts are often named after
+        # members.
         is_own_server = self.capabilities.is_own_process or self.name != self.node
         return is_own_server and self.connection.phase is Phase.BACKOFF and self.connection.cause is Cause.REFUSED
 
     @property
     def answers_without_status(self) -> bool:
-        """Whether the server is connected, but has sent errors in place of two statuses. One failure can be chance."""
+        """Whether the server is connected, but has sent errors instead of statuses for two periods.
+
+        A single failure may be transient.
+        """
         period_ns = self.capabilities.status_period_ns
         topic = self.traffic.topics[Topic.STATUS]
         last_ns = max(self.freshness.last_status_ns or 0, topic.resumed_ns)
         if self.error is None or self.error.at_ns <= last_ns or not topic.requested:
             return False
-        # A gateway greets a new connection with a status.
+        # A gateway sends a status as soon as a client connects.
         second_due_ns = max(last_ns + period_ns, self.connection.connected_ns) + period_ns
         is_second_error = self.error.at_ns > second_due_ns - _EARLY_NS
         is_second_missing = (self.traffic.last_ns or 0) > second_due_ns + 2 * NS
@@ -359,27 +366,30 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def last_activity_ns(self) -> EpochNs | None:
-        """When the last sign of the member arrived. Pongs and errors alone only show that a gateway lives."""
+        """Time of the member's last activity. Pongs and errors alone only show that its gateway is alive."""
         if self.answers_without_status:
             return self.freshness.last_status_ns or self.connection.connected_ns
         return self.traffic.last_ns
 
     @property
     def gone_ns(self) -> int:
-        """If the member is down, it was by this time: its connection failed, or a message was due. 0 if unknown."""
+        """Upper bound on the time at which the member went down, assuming that it did, or 0 if unknown.
+
+        This is when the connection failed or the next message was due, whichever came first.
+        """
         last_ns = self.last_activity_ns
         due_ns = last_ns and last_ns + self.capabilities.status_period_ns
         return min(filter(None, (self.connection.lost_ns, due_ns)), default=0)
 
     @property
     def is_late(self) -> bool:
-        """Whether the connection works, but so slowly that its messages are no longer current when they arrive."""
+        """Whether the connection is live, but so slow that messages are stale on arrival."""
         is_queued = self.capabilities.has_topics and (self.traffic.rtt_ns or 0) > self.valid_ns
         return self.connection.phase is Phase.LIVE and (is_queued or self.connection.cause is Cause.SLOW_LINK)
 
     @property
     def is_excused(self) -> bool:
-        """Whether missing reports have a reason that says nothing about the member, such as a refused login."""
+        """Whether reports are missing for a reason unrelated to the member's health, such as a rejected login."""
         has_failed = self.connection.failure not in {Cause.NONE, *NO_ANSWER}
         return has_failed or self.connection.phase in NOT_CONNECTED or self.is_late or self.is_tunnel_in_doubt
 
@@ -392,38 +402,38 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def is_tunnel_in_doubt(self) -> bool:
-        """Whether its connection fails at a tunnel or a forwarded port, which says nothing about the member."""
+        """Whether the connection fails at a tunnel or forwarded port, leaving the member's own state unknown."""
         return self.connection.diagnosis is Diagnosis.FORWARDED_PORT
 
     @property
     def is_failing(self) -> bool:
-        """Whether the monitor tries to connect, and has failed at least once."""
+        """Whether the monitor is trying to connect and has failed at least once."""
         return self.connection.phase not in {*RECEIVING, *NOT_CONNECTED} and self.connection.attempt > 0
 
     @property
     def is_down(self) -> bool:
-        """Whether the monitor waits to reconnect, or the server is stale and its last status request timed out."""
+        """Whether the connection is in backoff, or the server is stale and its last status request timed out."""
         return self.connection.phase is Phase.BACKOFF or (self.freshness.is_stale and self.report.timed_out is not None)
 
 
 class NodeState(Struct, frozen=True, gc=False):
-    """The last known figures of one member; None means unknown, never zero. Its state is in `MemberHealth`.
+    """Last known statistics for one member, with None for unknown values. See `MemberHealth` for its health.
 
     Attributes:
         id: The member's name.
-        address: The address from the member list; "" if unknown.
+        address: The address from the member list, or "" if unknown.
         member_id: See `ListedMember.member_id`.
         term: The member's own term.
         commit_index: The commit index in the member's last status.
         last_applied: The applied index in that status.
-        reported_ns: When the member's own server sent that status; None if it never did.
-        is_stale: The term, the indices, the uptime and the snapshot are old, and must not look current.
-        lag: How many committed entries the member lacks, by the leader's match index or by its own status.
-        lag_ns: When the newest report behind `lag` arrived.
-        latency: AppendEntries round trips from the leader to the member; None for the leader.
-        latency_ns: When `latency` was reported.
+        reported_ns: The time of that status, or None if the member's own server has never sent one.
+        is_stale: Whether the term, indices, uptime and snapshot are outdated and must be displayed as such.
+        lag: The replication lag in committed entries, based on the leader's match index or the member's own status.
+        lag_ns: The arrival time of the newest report used to compute `lag`.
+        latency: AppendEntries round-trip times from the leader to the member, or None for the leader.
+        latency_ns: The time at which `latency` was reported.
         uptime_ns: The uptime of the running process, as last reported.
-        history: Starts, stops, crashes and elections in the past, if they were reported.
+        history: Earlier starts, stops, crashes and elections, if reported.
         snapshot: The last snapshot that the member reported.
     """
 
@@ -445,14 +455,15 @@ class NodeState(Struct, frozen=True, gc=False):
 
 
 class LeadershipSpan(Struct, frozen=True, gc=False):
-    """A period in which one member was known to lead.
+    """Period in which one member was known to be the leader.
 
     Attributes:
         leader: The member's name.
-        term: The leader's term; None if unknown.
-        since_ns: When the monitor learned that the member leads.
-        until_ns: When the period ended; None while it lasts.
-        elected_ns: When the election was seen; None if the member was already leader when the monitor saw it.
+        term: The leader's term, or None if unknown.
+        since_ns: The time at which the monitor identified the leader.
+        until_ns: The end time, or None if ongoing.
+        elected_ns: The time at which the election was observed, or None if the member was already leader when first
+            seen.
     """
 
     leader: str
@@ -463,20 +474,20 @@ class LeadershipSpan(Struct, frozen=True, gc=False):
 
 
 class NoDataSpan(Struct, frozen=True, gc=False):
-    """A period without a status from any gateway, so that the leader is unknown. `until_ns` is None while it lasts."""
+    """Period in which no gateway sent a status, so the leader is unknown. `until_ns` is None while ongoing."""
 
     since_ns: EpochNs
     until_ns: EpochNs | None = None
     is_refused: bool = False
-    """All servers have refused connections, so the monitor's own network worked."""
+    """Whether all servers refused connections, which shows that the monitor's own network was working."""
 
 
 class RoleSpan(Struct, frozen=True, gc=False):
     """A period in which a member's role, term and reachability stayed the same. The member's next span ends it.
 
     Attributes:
-        role: None if the node was not a member.
-        term: The member's own term; None if unknown.
+        role: The member's role, or None if the node was not a member.
+        term: The member's own term, or None if unknown.
         reachability: The member's `MemberHealth.reachability` during the period.
     """
 
@@ -487,7 +498,7 @@ class RoleSpan(Struct, frozen=True, gc=False):
 
 
 class PendingKey(NamedTuple):
-    """What identifies a change. Its `detail` is the new role, the change of a peer, or the index of a snapshot."""
+    """Deduplication key for an event. `detail` is the new role, the peer change type or the snapshot index."""
 
     event_type: str
     node: str
@@ -499,7 +510,7 @@ class PendingEvent(Struct, frozen=True, gc=False):
 
     Attributes:
         event: The event as it was last emitted.
-        missing: What the server left out and a later status may add: "term", "address" or "".
+        missing: The field that the server omitted and a later status may supply: "term", "address" or "".
     """
 
     event: Event
@@ -507,11 +518,11 @@ class PendingEvent(Struct, frozen=True, gc=False):
 
 
 class WriteProgress(Struct, frozen=True, gc=False):
-    """One observed increase of `MemberStatus.progress`, which proves that writes were applied.
+    """Observed increase in the commit index or revision (`MemberStatus.progress`), confirming that writes happened.
 
     Attributes:
-        term: The term of the writes; 0 if unknown.
-        after_ns: The writes were applied later than this time.
+        term: The term of the writes, or 0 if unknown.
+        after_ns: A lower bound on the time of the writes.
         at_ns: The time of the status that showed the writes.
         progress: The new value.
     """
@@ -523,15 +534,15 @@ class WriteProgress(Struct, frozen=True, gc=False):
 
 
 class WriteHistory(Struct, frozen=True, gc=False):
-    """What is known about the writes of the cluster so far.
+    """Recent write activity of the cluster.
 
     Attributes:
-        highest: The highest `MemberStatus.progress` of any member, with the status that showed it first.
-        advances: The last increases of `highest`, oldest first. Checkpoints store them as "rises".
-        since_ns: The start of the period in which the monitor would have seen every write.
-        led_ns: The last time at which a leader is proved to have had a majority.
-        slowed_ns: The start of the recent period of slow writes; 0 if there is none.
-        slow_ns: When writes were last slow in that period; 0 if there is none.
+        highest: Highest `MemberStatus.progress` of any member, with the status that first reported it.
+        advances: Recent increases in `highest`, oldest first. Stored as "rises" in checkpoints.
+        since_ns: Start of the period in which no write can have been missed.
+        led_ns: Last time at which a leader was confirmed to have a majority.
+        slowed_ns: Start of the recent period of slow writes, or 0 if there is none.
+        slow_ns: Last time at which writes were slow in that period, or 0 if there is none.
     """
 
     highest: Sourced[int] | None = None
@@ -543,15 +554,15 @@ class WriteHistory(Struct, frozen=True, gc=False):
 
 
 class DataLoss(Struct, frozen=True, gc=False):
-    """A member, or the whole cluster, reports less than it had on disk.
+    """Suspected or confirmed loss of persisted data on one member or the whole cluster.
 
     Attributes:
-        node: The member; "" for the whole cluster.
-        detail: The evidence as a phrase, such as `the term fell from 7 to 1`.
-        old_term: The term that must be reached again to refute the loss; None if the term did not fall.
-        old_progress: The revision or index that must be reached again; None if only the term counts.
-        is_confirmed: Later reports show the same. A late message, or a process that is still starting, can look like a
-            loss.
+        node: The affected member, or "" for the whole cluster.
+        detail: A description of the evidence, such as `the term fell from 7 to 1`.
+        old_term: The term that must be reached again to rule out the loss, or None if the term did not decrease.
+        old_progress: The revision or index that must be reached again, or None if only the term matters.
+        is_confirmed: Whether later reports confirmed the loss. A delayed message or a process that is still starting
+            can look like data loss.
     """
 
     node: str
@@ -562,13 +573,13 @@ class DataLoss(Struct, frozen=True, gc=False):
 
 
 class MemberChange(Struct, frozen=True, gc=False):
-    """A change of membership, or a restart.
+    """A membership change or member restart.
 
     Attributes:
         kind: "added", "removed", "restarted", or "dropped" from a list without the consent of a quorum.
         node: The member's name.
-        after_ns: The earliest time at which the change can have happened.
-        at_ns: When the monitor saw the change.
+        after_ns: The earliest time at which the change may have happened.
+        at_ns: The time at which the monitor detected the change.
     """
 
     kind: str
@@ -578,16 +589,16 @@ class MemberChange(Struct, frozen=True, gc=False):
 
 
 class LastSeen(Struct, frozen=True, gc=False):
-    """The last facts of an earlier monitoring run, from which `compare_with_last_run` finds what has changed since.
+    """Summary of a previous run's final state, used by `compare_with_last_run` to detect changes between runs.
 
     Attributes:
-        at_ns: When the run's last report arrived, in nanoseconds since the Unix epoch.
-        members: The names of the members; empty if unknown.
+        at_ns: The arrival time of the run's last report, in nanoseconds since the Unix epoch.
+        members: The member names, or an empty tuple if unknown.
         leader: The last known leader, if any.
         term: The term of that leader, if known.
-        commit_index: The highest reported commit index; 0 if unknown.
-        started_ns: When each member's process had started, by member name.
-        nodes_by_server: The present or removed member on which each server reported, by `ObserverState.name`.
+        commit_index: The highest reported commit index, or 0 if unknown.
+        started_ns: Process start times, by member name.
+        nodes_by_server: The current or removed member on which each server reported, by `ObserverState.name`.
         colour_slots: The run's `ClusterState.all_colour_slots`, which the next run adopts.
     """
 
@@ -602,7 +613,7 @@ class LastSeen(Struct, frozen=True, gc=False):
 
 
 class DirtyLevel(StrEnum):
-    """What must be computed again when the view is next updated: see `health_cache.py`."""
+    """Scope of the recomputation needed at the next health evaluation. See `health_cache.py`."""
 
     NOTHING = auto()
     FIGURES = auto()
@@ -610,42 +621,42 @@ class DirtyLevel(StrEnum):
 
 
 class ClusterState(Struct, frozen=True, gc=False):
-    """The whole state of a cluster, as `apply_observation` returns it.
+    """Complete state of a cluster, as returned by `apply_observation`.
 
-    `leaderships`, `outages`, `gaps` and `blind_spans` are oldest first, and limited to `MAX_SPANS` each.
+    `leaderships`, `outages`, `gaps` and `blind_spans` are ordered oldest first and limited to `MAX_SPANS` entries each.
 
     Attributes:
-        now_ns: When the last observation was made.
-        observers: The servers that the monitor reads, by name, in the order in which they appeared.
-        members: The member list by id, sorted. `nodes` and `health.members` have one entry per member.
-        nodes: The last known figures of each member, by id.
-        health: The view, as of the last tick or the last change of a role. `assess` also checks its age.
-        term: The highest term that any member has reported; `health.term` is the one to show.
-        has_peer_reports: Some server has reported which of its peers respond. Otherwise see `unresponsive.py`.
-        mixes_simulation: A simulation has responded where a real cluster did before, in this run or an earlier one.
-        writes: When writes were seen.
-        leaderships: The periods with a known leader.
-        outages: The periods in which writes were interrupted.
-        gaps: The periods in which messages of one server are missing.
-        off_spans: When the user had turned topics off, oldest first; see `subscriptions.py`.
-        blind_spans: The periods without a status from any server.
-        role_spans: The latest roles of each member by id, oldest first. Recently removed members are included.
-        changes: What happened to members in the last minutes, oldest first.
-        pending_events: The last events that another report may complete.
-        data_losses: The suspected and the confirmed losses of the last minutes.
-        open_incidents: The incidents that are not resolved yet.
-        resolved_ns: When the last closed incident of bad health was over. No later one begins before that.
-        recent_findings: The last finding of each rule about each member, for `RuleContext.recent`.
-        last_tick: None before the first tick. Ticks come once per second, so missing seconds mean that the monitor was
+        now_ns: Time of the last observation.
+        observers: Monitored servers by name, in order of first appearance.
+        members: Members by ID, sorted. `nodes` and `health.members` have one entry per member.
+        nodes: Last known statistics by member ID.
+        health: Health as of the last tick or role change. Use `assess` to also check for staleness.
+        term: Highest term reported by any member. For display, use `health.term`.
+        has_peer_reports: Whether any server has reported its peers' reachability. If not, see `unresponsive.py`.
+        mixes_simulation: Whether a simulation has replaced a real cluster seen in this run or an earlier one.
+        writes: Recent write activity.
+        leaderships: Periods with a known leader.
+        outages: Periods in which writes were interrupted.
+        gaps: Periods in which a server's messages are missing.
+        off_spans: Periods in which the user had unsubscribed from a topic, oldest first. See `subscriptions.py`.
+        blind_spans: Periods without a status from any server.
+        role_spans: Recent role history by member ID, oldest first. Includes recently removed members.
+        changes: Membership changes and restarts in the last few minutes, oldest first.
+        pending_events: Recent events that another report may complete.
+        data_losses: Suspected and confirmed data losses in the last few minutes.
+        open_incidents: Unresolved incidents.
+        resolved_ns: End time of the last closed incident that affected health. Later incidents cannot start earlier.
+        recent_findings: Latest finding per rule and member, used by `RuleContext.recent`.
+        last_tick: Most recent tick, if any. Ticks arrive once per second, so a gap means that the monitor was
             suspended.
-        logged_until_ns: Only in recordings from before 0.9.0: the end of the history imported from etcd logs.
-        late_ns: When a tick was last late; 0 for never.
-        last_sleep: The last period without ticks, if any. See `monitor_stalls.py`.
-        last_seen: The facts of the run before this one that were not compared with a report yet.
-        outdated: What the next update of the view must compute.
-        withdrawn_outages: The last guesses that were taken out of `outages`. See `unconfirmed_outages.py`.
-        earlier_nodes: `LastSeen.nodes_by_server` of the run before, since a server that is off cannot name its node.
-        colour_slots: The colour assignments of current and recently removed members. Read `all_colour_slots`.
+        logged_until_ns: End of the history imported from etcd logs. Only set in recordings from before 0.9.0.
+        late_ns: Time of the last late tick, or 0.
+        last_sleep: Last period without ticks, if any. See `monitor_stalls.py`.
+        last_seen: Values from the previous run that have not yet been compared with a report.
+        outdated: Scope of the recomputation needed at the next health evaluation.
+        withdrawn_outages: Unconfirmed outages recently retracted from `outages`. See `unconfirmed_outages.py`.
+        earlier_nodes: The previous run's `LastSeen.nodes_by_server`, used to identify servers that are offline.
+        colour_slots: Colour assignments of current and recently removed members. Access them via `all_colour_slots`.
     """
 
     now_ns: EpochNs = 0
@@ -681,17 +692,17 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def all_colour_slots(self) -> Mapping[str, int]:
-        """The slots for `member_colours`. Checkpoints from before 0.9.0 store none, so their nodes go by name."""
+        """Colour slots for `member_colours`, assigned in name order for checkpoints from before 0.9.0."""
         return self.colour_slots or assign_slots({}, sorted_names({*self.role_spans, *self.nodes}))
 
     @property
     def server(self) -> str:
-        """The word for a server of this cluster in texts for the user: "member" or "server"."""
+        """User-facing term for this cluster's servers: "member" or "server"."""
         return next((observer.server for observer in self.observers.values()), "server")
 
     @property
     def noun(self) -> str:
-        """What this kind of cluster consists of, in texts for the user: Helios has a "node", and etcd a "member"."""
+        """User-facing term for a cluster member: "node" for Helios, "member" for etcd."""
         return "member" if self.server == "member" else "node"
 
     @property
@@ -707,16 +718,16 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def source(self) -> str:
-        """The cluster's key in `SOURCES`: the first source of an observer that is not Helios, else `HELIOS_SOURCE`.
+        """The cluster's key in `SOURCES`.
 
-        A gateway that only relays the observations of another source therefore does not count.
+        Other sources take precedence over `HELIOS_SOURCE`, so a gateway that only relays their observations is ignored.
         """
         sources = (observer.source for observer in self.observers.values())
         return next((source for source in sources if source != HELIOS_SOURCE), HELIOS_SOURCE)
 
     @property
     def active_observers(self) -> list[ObserverState]:
-        """The connections that count, for gaps, warnings and alerts: not those to removed nodes or former addresses."""
+        """Observers relevant to gaps, warnings and alerts, excluding removed nodes and former addresses."""
         return [observer for observer in self.observers.values() if self._is_active(observer)]
 
     def _is_active(self, observer: ObserverState) -> bool:
@@ -732,29 +743,29 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def watches_only_removed(self) -> bool:
-        """Whether no present member is watched, because all watched nodes have left the cluster."""
+        """Whether all monitored nodes have been removed from the cluster."""
         return any(map(self.is_removed, self.observers.values())) and not self.active_observers
 
     @property
     def last_known_members(self) -> Collection[str]:
-        """The names of the members. Until a server lists them, they are those of the run before."""
+        """Member names, taken from the previous run until a server reports a member list."""
         return self.members if self.members or self.last_seen is None else self.last_seen.members
 
     def last_known_node(self, observer: ObserverState) -> str | None:
-        """Return the node of this cluster on which a server reports, or did in an earlier run; None if unknown."""
+        """Return a server's node ID from this run or an earlier one, or None if unknown or in another cluster."""
         if observer.other_cluster is not None:
             return None
         if observer.node is None and observer.name in self.role_spans:
-            return observer.name  # a connection with `?node=` has the node's name
+            return observer.name  # a `?node=` connection is named after its node
         return observer.node or self.earlier_nodes.get(observer.name)
 
     def is_removed(self, observer: ObserverState) -> bool:
-        """Return whether a connection leads to a node that was a member, in any run, and no longer is."""
+        """Return whether the observer's node is a former member, from this run or an earlier one."""
         node = self.last_known_node(observer)
         if node in self.members or not self.last_known_members:
             return False
         if self.last_seen is not None and node in self.last_seen.members:
-            return False  # the first list of a run can be outdated, or that of another cluster
+            return False  # a run's first member list may be outdated or belong to another cluster
         return node in self.earlier_nodes.values() or (bool(self.members) and node in self.role_spans)
 
     def role_text(self, role: Role) -> str:
@@ -767,12 +778,12 @@ class ClusterState(Struct, frozen=True, gc=False):
         )
 
     def role_word(self, member: MemberHealth) -> str:
-        """Return a member's role as a label, such as `Leader`; one that we do not know as its server wrote it."""
+        """Return a member's role label, such as `Leader`. Unrecognized roles are returned as reported."""
         return member.other_role or self.role_text(member.role).capitalize()
 
     @property
     def not_understood_text(self) -> str:
-        """`3 messages not understood`, of all servers; "" if there were none."""
+        """Summary across all servers, such as `3 messages not understood`, or "" if the count is zero."""
         count = sum(observer.traffic.not_understood for observer in self.observers.values())
         return f"{count_text(count, 'message')} not understood" if count else ""
 
@@ -783,11 +794,11 @@ class ClusterState(Struct, frozen=True, gc=False):
 
 
 def assess(state: ClusterState, now_ns: EpochNs | None = None) -> ClusterHealth:
-    """Return `state.health`, or an unknown health if the state is too old.
+    """Return `state.health`, or an unknown health status if the state is stale.
 
     Args:
         state: The cluster's state.
-        now_ns: The current time, for `is_state_old`; None skips that check.
+        now_ns: The current time, for `is_state_old`, or None to skip the check.
     """
     if now_ns is None or not state.members or not is_state_old(state, now_ns):
         return state.health
@@ -805,14 +816,14 @@ def is_state_old(state: ClusterState, now_ns: EpochNs) -> bool:
 def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:
     """Return the most current observer of each node.
 
-    Of several observers of a node, the one with the latest role or report is used, preferably one that is not stale.
+    If a node has several observers, prefer one that is not stale, then the one with the latest role or report.
 
     Args:
         observers: Usually `state.observers.values()`.
-        connected_only: Leave out the idle and the closed observers. An observer that is trying to connect is kept.
+        connected_only: Whether to exclude idle and closed observers. Observers that are trying to connect are kept.
 
     Returns:
-        The observers by node id. An observer that has reported without naming its node is listed under its own name.
+        The observers by node ID. An observer that has reported without naming its node is listed under its own name.
     """
     found: dict[str, ObserverState] = {}
     for observer in observers:
@@ -833,6 +844,6 @@ def _is_more_current(observer: ObserverState, other: ObserverState) -> bool:
     role = observer.report.role
     other_role = other.report.role
     if role is not None and other_role is not None and role.value is not other_role.value:
-        # Two nodes with one id report in turns. The latest report would make that a change of the role each time.
+        # Two nodes with the same ID report alternately, so picking the latest report would make the role flap.
         return role.at_ns > other_role.at_ns
     return observer.report.reported_ns > other.report.reported_ns
