@@ -86,7 +86,7 @@ def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
     try:
         return step(state)
     except Exception:  # noqa: BLE001 - a bug in the reducer itself is raised again by the retry
-        _log.warning("a checkpoint is inconsistent; continuing with its last reports only", exc_info=True)
+        _log.warning("inconsistent checkpoint; rebuilding the state from its last reports", exc_info=True)
     rebuilt = ClusterState(now_ns=state.now_ns)
     with suppress(CheckpointError):
         rebuilt = restore_foreign(store(state))

@@ -85,6 +85,6 @@ def mean_text(observer: ObserverState, rpc: str) -> str:
 
     count, average_ms = mean.earlier
     return (
-        f"count × average, minus that of the message before: ({new.count} × {new.avg_value_ms:.7g} \N{MINUS SIGN} "
+        f"change in count × average since the previous message: ({new.count} × {new.avg_value_ms:.7g} \N{MINUS SIGN} "
         f"{count} × {average_ms:.7g}) ms / {new.count - count} new calls ≈ {latency_text(mean.mean_ms)}"
     )
