@@ -48,7 +48,7 @@ class MemberFacts:
         contact: The reporter's contact with the member.
         is_lost_by_reporter: Whether the member has stopped responding to the reporter.
         before: The member's health from the previous evaluation.
-        is_on_its_own: Whether the member's own statuses are the only evidence, because there are no peer reports.
+        is_on_its_own: Whether the member has sent a status and no peer reports are available.
     """
 
     def __init__(self, node: str, evidence: Evidence, leadership: Leadership, silent: ObserverState | None) -> None:

@@ -17,7 +17,8 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
     Without a leader, a peer that reports on `node` may itself be partitioned:
 
     - If `node` has a valid report, the peer qualifies only if it gets responses from other members and `node` does not.
-    - Otherwise, it qualifies if `node` is already lost or is monitored directly, or if `_tells_peers_apart` is true.
+    - Otherwise, it qualifies if `node` is already lost or is monitored directly, or if its peers failed independently
+      of each other (see `_tells_peers_apart`).
 
     Args:
         node: The ID of the member to check.

@@ -121,7 +121,7 @@ def _interval(old: RequestCounts, new: RequestCounts, latest_report: Observation
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the trailing slow intervals if there are at least two spanning `LASTS_NS`, otherwise an empty sequence.
+    """Return the trailing slow intervals if two or more span `LASTS_NS`, otherwise an empty sequence.
 
     Args:
         intervals: The intervals of one follower from `find_intervals`, oldest first.
