@@ -1,1 +1,1 @@
-"""The main window: its layout, header, side panel, subscription toggles and start page."""
+"""Main window, including its layout, banner, side panel and start page."""

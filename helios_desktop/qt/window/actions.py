@@ -1,4 +1,4 @@
-"""The actions of the window itself: pause, incidents, cluster health, full screen and quit."""
+"""Window-wide menu actions: pause, incident navigation, cluster health, full screen and quit."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -32,7 +32,7 @@ _IN_FRONT: Final = {
 
 
 def action_context(view: ViewContext) -> ActionContext:
-    """Return a snapshot of what `view` shows, which decides which menu actions are enabled."""
+    """Return a snapshot of the view state, used to enable or disable menu actions."""
     source = view.source
     monitor = view.live
     shown = view.navigator.shown
@@ -64,7 +64,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
 
     Args:
         window: The window to close or to show in full screen.
-        view: The view whose navigator selects a time, or goes live.
+        view: Provides the navigator, used to pause and go live.
         panels: The page whose side panel, timeline and layout the actions control.
     """
     navigator = view.navigator

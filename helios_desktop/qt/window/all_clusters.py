@@ -1,4 +1,4 @@
-"""All open clusters side by side, the most severe first."""
+"""The *All clusters* page, which shows the open clusters side by side, ordered by severity."""
 
 from collections.abc import Sequence
 from typing import Final, NamedTuple
@@ -58,22 +58,22 @@ _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _MAX_INCIDENTS: Final = 30
 _SPAN_S: Final = 900.0
 _MIN_SPAN_S: Final = 120.0
-"""A graph shows the last `_SPAN_S`, or less if there is less."""
+"""Minimum time span of a card's graph. The span grows with the available data, up to `_SPAN_S`."""
 _MIN_WIDTH_PX: Final = 360
 _GAP: Final = 8
 _GRAPH_PX: Final = 62
 
 
 class ClusterSummary(NamedTuple):
-    """The contents of a cluster's card.
+    """Data displayed on a cluster card.
 
     Attributes:
-        name: The name of the cluster.
-        environment: A label such as PROD; "" for none.
-        level: The health, which colours the card.
-        headline: The health in words.
-        nodes: One entry per member, in the order of their names.
-        commits: Committed entries per second; None if unknown.
+        name: The cluster name.
+        environment: A label such as PROD, or "".
+        level: The health level, which determines the card's colour.
+        headline: The health status text.
+        nodes: One entry per member, sorted by name.
+        commits: Committed entries per second, or None if unknown.
     """
 
     name: str
@@ -85,7 +85,7 @@ class ClusterSummary(NamedTuple):
 
     @property
     def text(self) -> str:
-        """Everything on the card, for screen readers."""
+        """The card's full text, for screen readers."""
         headline = self.headline
         parts = [self.name, self.environment, f"{headline.text} {headline.duration}".strip(), headline.sentence]
         parts += [card.text for card in self.nodes]
@@ -96,9 +96,9 @@ class AllClusters(QWidget):
     """A page with a card for each open cluster."""
 
     chosen = Signal(object)
-    """The user wants to see this `OpenCluster`."""
+    """Emitted with the `OpenCluster` whose card was clicked."""
     event_chosen = Signal(object, object)
-    """The user wants to see an event. Emitted with the `OpenCluster` and the number of the event."""
+    """Emitted with the `OpenCluster` and the event number when an incident is clicked."""
 
     def __init__(self, view: ViewContext, host: AppInterface) -> None:
         super().__init__()
@@ -121,7 +121,7 @@ class AllClusters(QWidget):
         view.appearance_changed.connect(self.refresh)
 
     def refresh(self) -> None:
-        """Update the cards, the worst cluster first, and the incidents."""
+        """Update the cards and the incident list, sorting the least healthy cluster first."""
         clusters = self._host.opened
         for closed_cluster in self.cards.keys() - set(clusters):
             self.cards.pop(closed_cluster).deleteLater()
@@ -138,7 +138,7 @@ class AllClusters(QWidget):
         self._place()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Share the width between the cards."""
+        """Rearrange the cards to fit the new width."""
         super().resizeEvent(event)
         self._place()
 
@@ -156,7 +156,7 @@ class AllClusters(QWidget):
             self._heading.setVisible(bool(entries))
 
         for row in self.incidents:
-            row.refresh()  # the duration of an active incident grows
+            row.refresh()  # update the duration of ongoing incidents
 
     def _place(self) -> None:
         cards = list(self.cards.values())
@@ -187,7 +187,7 @@ class ClusterIncident(NamedTuple):
 
     Attributes:
         opened: The affected cluster.
-        number: The number of the last event about the incident.
+        number: The number of the incident's latest event.
     """
 
     opened: OpenCluster
@@ -196,7 +196,7 @@ class ClusterIncident(NamedTuple):
 
     @property
     def row(self) -> IncidentRow:
-        """The texts that list the incident. The duration of an open incident is counted up to the present."""
+        """The incident's display text. For an ongoing incident, the duration runs up to the current time."""
         monitor = self.opened.monitor
         incident = self.incident
         if monitor is not None and any(other.key == incident.key for other in monitor.state.open_incidents):
@@ -224,7 +224,7 @@ class IncidentButton(RowButton):
         self.setAccessibleName(f"{entry.opened.shown_config.name}: {entry.opened.names.shorten(entry.row.sentence)}")
 
     def refresh(self) -> None:
-        """Show the incident, in grey if it is over."""
+        """Update the row. Resolved incidents get a grey symbol."""
         theme = self._view.theme
         row = self._entry.row
         opened = self._entry.opened
@@ -252,7 +252,7 @@ class ClusterCard(RowButton):
 
     Args:
         view: Supplies the theme and the time format.
-        opened: The cluster, whose current state each `refresh` shows.
+        opened: The cluster to display.
     """
 
     def __init__(self, view: ViewContext, opened: OpenCluster) -> None:
@@ -329,11 +329,11 @@ class ClusterCard(RowButton):
             self._rows.addLayout(hbox(*row, grows=row.brief))
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
-        """Fit the headline and the names."""
+        """Fit the headline and node names to the new width."""
         self.refresh()
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        """Draw the commits below the labels."""
+        """Draw the commit rate graph below the labels."""
         super().paintEvent(event)
         with QPainter(self) as painter:
             self._paint_commits(painter)
@@ -364,7 +364,10 @@ class ClusterCard(RowButton):
 
 
 def incidents_of(opened: OpenCluster) -> list[ClusterIncident]:
-    """Return the latest version of each incident in a cluster's memory, oldest first; empty without a monitor."""
+    """Return the latest version of each incident in the cluster's in-memory log, oldest first.
+
+    The list is empty if the cluster has no monitor.
+    """
     if opened.monitor is None:
         return []
 
@@ -382,8 +385,8 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
 
     Args:
         opened: The cluster, which need not be connected.
-        problems: Is updated. Pass the same tracker in each call for this cluster.
-        view: Supplies only the time format.
+        problems: The cluster's problem tracker, updated in place. Pass the same instance on every call.
+        view: Used only for the time format.
     """
     level, _status = state_of(opened)
     source = opened.monitor
@@ -406,7 +409,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
 
 
 def _current_commits(source: ClusterSource, *, is_stopped: bool) -> float | None:
-    """Return the entries that are committed per second now; None if that is unknown."""
+    """Return the current commit rate in entries per second, or None if unknown."""
     if is_stopped:
         return 0.0
     series = source.series.get(_COMMITS)

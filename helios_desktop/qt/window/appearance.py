@@ -1,4 +1,4 @@
-"""Theme and time format of the window, as in the settings."""
+"""Apply the user's theme and time format settings to the GUI."""
 
 from functools import partial
 
@@ -16,23 +16,23 @@ _TIME_STYLE_NAMES = {TimeStyle.UTC: "UTC", TimeStyle.LOCAL: "Local time", TimeSt
 
 
 class Appearance(QObject):
-    """Keeps the theme and the time format in step with the user's settings.
+    """Controller that keeps the theme and time format in sync with the user's settings.
 
     Args:
-        app: Receives the palette, and reports the system's colour scheme.
-        settings: Stores both choices.
-        fixed: Overrides the setting until the user chooses a theme; None for no override.
+        app: The application, used to set the palette and detect the system colour scheme.
+        settings: Storage for the theme and time format.
+        fixed: An optional theme that overrides the setting until the user chooses a theme.
 
     Attributes:
-        choice: The theme in the settings, which can be "system".
-        theme: The theme in use.
-        times: The time format in use.
+        choice: The configured theme name, which may be "system".
+        theme: The active theme.
+        times: The active time format.
     """
 
     changed = Signal()
-    """`theme` or `times` may have changed."""
+    """Emitted when `theme` or `times` may have changed."""
     failed = Signal(str)
-    """A change could not be saved, and was not applied. Emitted with the error message."""
+    """Emitted with an error message when a change cannot be saved. The change is not applied."""
 
     def __init__(self, app: QApplication, settings: LiveSettings, fixed: Theme | None) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""A row below the header for a problem, with its cause, the next step and details to copy; or for a saved file."""
+"""Banner at the bottom of the main window for errors, connection problems, suggestions and confirmations."""
 
 import html
 from collections.abc import Iterable
@@ -39,7 +39,7 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 _CONFIRMATION_MS: Final = 8_000
-"""A confirmation is shown for this long. It does not stay, because it hides rows, and perhaps a problem."""
+"""Display time of a confirmation. Confirmations expire because they hide timeline rows and may mask a problem."""
 _MIN_SINGLE_ROW_PX: Final = 1_000
 """Minimum width at which the address field fits beside the message."""
 
@@ -47,12 +47,12 @@ _MIN_SINGLE_ROW_PX: Final = 1_000
 class Banner(QFrame):
     """A row that shows one error, connection problem or confirmation, with buttons for the next step.
 
-    It is hidden if there is nothing to report, or if the header already shows the problem. The text does not change
-    from one connection attempt to the next. The owner connects `reconnect`, `sign_in`, `edit` and `save_as_new`.
+    The banner is hidden if there is nothing to report, or if the header already shows the problem. Its text is stable
+    across connection attempts. The owner must connect the buttons `reconnect`, `sign_in`, `edit` and `save_as_new`.
     """
 
     gateways_changed = Signal(str, str)
-    """The user changed the gateways: the added addresses as typed, and the name of the dropped one. One is ""."""
+    """Emitted with the addresses to add, as typed, and the name of the gateway to remove. One of the two is empty."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -109,25 +109,25 @@ class Banner(QFrame):
 
     @property
     def text(self) -> str:
-        """The shown message, with the cause and the next step, as one string; "" if the banner is hidden."""
+        """The displayed cause and next step as one string, or "" if the banner is hidden."""
         return "" if self.isHidden() else " ".join(filter(None, self._cause_and_step))
 
     def show_error(self, message: str) -> None:
-        """Show a failure of the program until it is dismissed or the source changes; "" removes the message."""
+        """Show an application error until it is dismissed or the source changes. Pass "" to clear the error."""
         self._error = message
         self._confirmation = None
         self.refresh()
 
     def withdraw(self, message: str) -> None:
-        """Hide a message of `show_error` that is no longer true, unless another has replaced it."""
+        """Clear the error `message` if it is still the current error."""
         if self._error == message:
             self.show_error("")
 
     def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
-        """Warn if a cluster other than the shown one needs the user to log in.
+        """Warn if a background cluster requires a login.
 
         Args:
-            clusters: All open clusters, with or without the shown one.
+            clusters: All open clusters. The current cluster is ignored.
         """
         signed_out = [
             other for other in clusters if other is not self._view.navigator.cluster and _is_signed_out(other)
@@ -137,14 +137,14 @@ class Banner(QFrame):
             self.refresh()
 
     def reset_problems(self) -> None:
-        """Forget earlier connection problems, for example after the history was replaced."""
+        """Reset connection problem tracking, for example after the history has been replaced."""
         self._problems = ProblemTracker()
 
     def confirm(self, message: str, path: Path | None = None) -> None:
-        """Show a success message for a few seconds, and for as long as the pointer is on it.
+        """Show a success message for a few seconds, or longer while the cursor is over the banner.
 
         Args:
-            message: A sentence about what the user has done.
+            message: A description of the completed action.
             path: The saved file, if any. The banner offers to open it, unless it is a recording.
         """
         self._confirmation = message, path
@@ -152,7 +152,7 @@ class Banner(QFrame):
         self.refresh()
 
     def _expire_confirmation(self) -> None:
-        if self.underMouse():  # a click on its way to a button would hit a row instead
+        if self.underMouse():  # otherwise a click aimed at a button could land on a timeline row
             self._confirmation_timer.start()
         else:
             self._hide_confirmation()
@@ -178,7 +178,7 @@ class Banner(QFrame):
         self._confirmation = None
         self._remark = self._view.source.config.remark if self._view.source else ""
 
-    # Choosing the message
+    # Message selection
 
     def refresh(self) -> None:
         """Show the most important message, or hide the banner. Confirmations come first, then errors, then problems."""
@@ -194,7 +194,7 @@ class Banner(QFrame):
             self._show_confirmation(*self._confirmation)
         elif self._error:
             self._show(Health.CRITICAL, self._error, "", self.dismiss)
-        elif self._view.is_covered:  # a problem of the cluster would mislead on another page
+        elif self._view.is_covered:  # a cluster's problem would be misleading on another page
             self.hide()
         elif self._remark and problem is None:
             self._show(Health.UNKNOWN, self._remark, "", self.dismiss, symbol="document")
@@ -216,14 +216,14 @@ class Banner(QFrame):
             self.hide()
 
     def _show_confirmation(self, message: str, path: Path | None) -> None:
-        # Not every system has a program for recordings. They are in the list of recent ones instead.
+        # Recordings may have no file association. They can be opened from the recent recordings list instead.
         if path is None or path.suffix == RECORDING_SUFFIX:
             self._show(Health.HEALTHY, "", message, self.dismiss)
         else:
             self._show(Health.HEALTHY, "", message, self.open_file, self.dismiss)
 
     def _find_problem(self) -> ConnectionProblem | None:
-        """Return the most severe problem of a connection, unless the header shows it."""
+        """Return the most severe connection problem, unless the header already shows it."""
         view = self._view
         if view.live is None:
             return None
@@ -239,7 +239,7 @@ class Banner(QFrame):
     def _show_problem(self, problem: ConnectionProblem) -> None:
         connection = problem.observer.connection
         needs_login = needs_sign_in(problem.observer)
-        # An open connection cannot be opened again, and after too many logins only waiting helps.
+        # Retrying is pointless while the connection is live or logins are rate-limited.
         can_retry = connection.phase is not Phase.LIVE and connection.cause is not Cause.TOO_MANY_LOGINS
         buttons = []
         if can_retry and not needs_login:
@@ -254,11 +254,11 @@ class Banner(QFrame):
         self._details = _details(problem, self._view.end_ns)
 
     def _show_offer(self, monitor: Monitor) -> bool:
-        """Show the first offer that applies, and return whether there was one."""
+        """Show the first applicable suggestion, and return whether one was shown."""
         return self._show_doubt(monitor) or self._ask_for_gateways(monitor) or self._offer_to_drop(monitor)
 
     def _show_doubt(self, monitor: Monitor) -> bool:
-        """Say that this may be another cluster, and offer it a history of its own."""
+        """Warn if this may be a different cluster and offer to save it separately. Return True if shown."""
         doubt = monitor.doubt
         if doubt is None or doubt in self._dismissed_doubts:
             return False
@@ -267,7 +267,7 @@ class Banner(QFrame):
         return True
 
     def _offer_to_drop(self, monitor: Monitor) -> bool:
-        """Offer to drop the address of a node that has left the cluster."""
+        """Offer to remove the address of a node that has left the cluster. Return True if shown."""
         if len(monitor.config.addresses) < 2:
             return False
 
@@ -283,7 +283,10 @@ class Banner(QFrame):
         return False
 
     def _ask_for_gateways(self, monitor: Monitor) -> bool:
-        """Ask for the gateways of the members that have no address. The card of such a member asks again."""
+        """Prompt for the gateway addresses of unmonitored members, and return whether the prompt is shown.
+
+        Selecting such a member's card shows the prompt again, even if it was dismissed.
+        """
         state = monitor.state
         guesses = missing_gateways(monitor)
         can_dismiss = not state.watches_only_removed and self._view.node not in guesses

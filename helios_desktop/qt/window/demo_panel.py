@@ -1,4 +1,4 @@
-"""Faults for the demo cluster: they stay on until they are clicked again, and show for how long."""
+"""Side panel page for injecting faults into the demo cluster."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
@@ -25,23 +25,26 @@ STOP_LEADER: Final = "Stop the leader"
 SLOW_MS: Final = 200
 _SPEEDS: Final = (1, 5, 10, 50)
 _COLUMNS: Final = 6
-"""With six columns, a row has room for one, two or three buttons of equal width."""
+"""Number of grid columns. Six allows one, two or three equal-width buttons per row."""
 _MAX_NAMED_NODES: Final = 4
-"""More nodes show only their numbers. A second row would move all buttons below it."""
+"""Maximum node count for which the node selector shows full names.
+
+Larger clusters show only node numbers, because a second row would shift the buttons below.
+"""
 
 Command = Mapping[str, object]
 
 
 class NodeFault(NamedTuple):
-    """A fault that can be injected into one node of the demo.
+    """A fault that can be injected into a demo node.
 
     Attributes:
         id: The key in `DemoPanel.buttons`.
-        name: The text of the button.
-        tip: The tool tip of the button.
-        begin: The command that begins the fault, without the node.
-        end: The command that ends the fault, without the node; None if only healing the whole network ends it.
-        key: The command's key for the node: "node", or "nodes" if it takes a list.
+        name: The button text.
+        tip: The button's tooltip.
+        begin: The command that injects the fault, without the node argument.
+        end: The command that clears the fault, without the node argument, or None if the whole network must be healed.
+        key: The name of the node argument: "node", or "nodes" if the command takes a list.
     """
 
     id: str
@@ -52,19 +55,21 @@ class NodeFault(NamedTuple):
     key: str = "node"
 
     def command(self, node: str) -> Command:
-        """Return the demo command that injects this fault into the node with the ID `node`. Nothing is sent."""
+        """Build the demo command that injects this fault into `node`."""
         return {**self.begin, self.key: [node] if self.key == "nodes" else node}
 
 
 class DemoPanel(QWidget):
-    """A page of the side panel that injects faults into the demo gateway that this program started.
+    """Side panel page that injects faults into the embedded demo gateway.
+
+    A fault stays active until its button is clicked again, and the button shows the elapsed time.
 
     Args:
-        view: Supplies the cluster and the access to the demo.
-        tasks: Runs the requests to the gateway.
+        view: Provides the cluster state and access to the demo.
+        tasks: Task group for gateway requests.
 
     Attributes:
-        title: The heading for the side panel.
+        title: The side panel heading.
     """
 
     def __init__(self, view: ViewContext, tasks: Tasks) -> None:
@@ -74,13 +79,13 @@ class DemoPanel(QWidget):
         view.source_changed.connect(self._follow_source)
         self._node = ""
         self._since_ns: dict[tuple[str, str], int] = {}
-        """When each fault began, by its id and node."""
+        """Start time of each active fault, keyed by fault ID and node."""
         self._speed = _SPEEDS[0]
 
         self.title = "Faults"
         self.nodes: dict[str, QPushButton] = {}
         self.buttons: dict[str, FaultButton] = {}
-        """The buttons by the id of a fault, or by the name of a command."""
+        """Buttons keyed by fault ID or command name."""
         self.error = make_note(kind="problem")
         self.address = make_note(kind="")
         self._node_heading = make_label(kind="heading")
@@ -90,12 +95,12 @@ class DemoPanel(QWidget):
         self._grid = QGridLayout()
 
         self.leader = ToolButton(STOP_LEADER, "stop", kind="primary")
-        """For the headline band: stops the leader, or starts a node that is stopped."""
+        """Header button that stops the leader or restarts a stopped node."""
         self.leader.clicked.connect(self._stop_or_start)
         self._build()
 
     def _follow_source(self) -> None:
-        """Remember the active faults of a demo cluster until another one is shown."""
+        """Refresh the panel after a source change. Fault tracking is reset only for a different demo cluster."""
         if (demo := self._view.demo) is None:
             return
         if demo.url != self.address.text():
@@ -125,7 +130,7 @@ class DemoPanel(QWidget):
         self.error.setVisible(bool(self.error.text()))
 
     def refresh_leader(self) -> None:
-        """Update the header's button `leader`, which offers to stop the leader, or to start a stopped node again."""
+        """Update the `leader` button to either stop the leader or restart a stopped node."""
         stopped_node = self._stopped_node()
         if stopped_node is None:
             self.leader.show_parts(STOP_LEADER, "stop")
@@ -135,7 +140,7 @@ class DemoPanel(QWidget):
             self.leader.setEnabled(True)
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
-        """Yield an entry per fault and node, and those for the whole cluster; none unless the demo is shown."""
+        """Yield command palette entries for node and cluster-wide faults, if the current cluster is the demo."""
         if self._view.demo is None:
             return
 
@@ -197,7 +202,7 @@ class DemoPanel(QWidget):
             self._send([stop], lambda: self._since_ns.update({("stop", leader): self._view.end_ns}))
 
     def _toggle(self, fault: NodeFault, node: str = "") -> None:
-        """Begin a fault, or end it; by default that of the selected node."""
+        """Toggle a fault on `node`, which defaults to the selected node."""
         node = node or self._node
         key = fault.id, node
         if key not in self._since_ns:
@@ -208,7 +213,7 @@ class DemoPanel(QWidget):
         if fault.end is not None:
             commands = [{**fault.end, fault.key: node}]
         else:
-            # Only the whole network can be healed, so the other faults begin again.
+            # The network can only be healed as a whole, so re-inject the other faults afterwards.
             commands = [{"fault": "heal"}]
             faults_by_id = {fault.id: fault for fault in FAULTS}
             for other_id, other_node in self._since_ns:
@@ -217,11 +222,11 @@ class DemoPanel(QWidget):
         self._send(commands, lambda: self._since_ns.pop(key, None))
 
     def _heal_all(self) -> None:
-        """End all faults of the network, and start all nodes that are stopped."""
+        """Clear all network faults and start all stopped nodes."""
         stopped = {node for name, node in self._since_ns if name == "stop"}
         stopped |= {member.id for member in self._view.latest.health.members.values() if member.is_lost}
         commands = [{"fault": "heal"}, *({"fault": "start", "node": node} for node in sorted(stopped))]
-        # A node that was only partitioned runs already, which is no error.
+        # A node that was only partitioned is already running, so ignore errors from starting it.
         self._send(commands, self._since_ns.clear, is_strict=False)
 
     def _change_speed(self) -> None:
@@ -289,7 +294,7 @@ class DemoPanel(QWidget):
         self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half="right")
 
         buttons = scroll_area(body)
-        # Below all buttons, so that none of them moves when it appears.
+        # Place the error below the buttons so that they do not shift when it appears.
         self.error.setContentsMargins(MARGIN, 8, MARGIN, 12)
         self.setLayout(vbox(buttons, self.error, gap=6, grows=buttons))
 
@@ -307,7 +312,7 @@ class DemoPanel(QWidget):
         *,
         half: Literal["left", "right"] | None = None,
     ) -> None:
-        """Add a button: in the left half of a row, in the right half, or in a whole row."""
+        """Add a button that spans a full row, or its left or right `half`."""
         button = FaultButton(run)
         button.show_state(text)
         button.setToolTip(tip)
@@ -324,11 +329,11 @@ class DemoPanel(QWidget):
 
 
 class FaultButton(QPushButton):
-    """The button of a fault in the demo. A click only calls `run`; use `show_state` to mark the fault as active."""
+    """Button for a demo fault. Clicking only calls `run`; use `show_state` to mark the fault as active."""
 
     def __init__(self, run: Callable[[], None]) -> None:
         super().__init__()
-        # A click leaves the focus where it was, so that the next Space does not repeat a fault.
+        # Do not take focus on click, so that pressing Space later does not repeat the fault.
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.clicked.connect(lambda _is_checked: run())
 
@@ -337,7 +342,7 @@ class FaultButton(QPushButton):
 
         Args:
             text: The name of the fault.
-            duration: How long the fault has been active, such as `12 s`; "" if it is not active.
+            duration: The time since the fault was injected, such as `12 s`, or "" if it is inactive.
         """
         self.setText(f"{text}: {duration}" if duration else text)
         self.setAccessibleName(f"{text}, on" if duration else text)

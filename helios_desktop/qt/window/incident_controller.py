@@ -1,4 +1,4 @@
-"""Shows the description of the navigator's incident, or of the headline's, in the side panel and on the graphs."""
+"""Keep the side panel and graphs in sync with the selected incident."""
 
 from msgspec.structs import replace
 
@@ -13,10 +13,10 @@ from helios_protocol.timestamps import NS
 
 
 class IncidentController:
-    """Shows the opened incident in the side panel and on the graphs.
+    """Controller that displays the selected incident in the side panel and on the graphs.
 
-    Without an opened incident, *Why?* explains the incident of the headline. Call `refresh` if the state may have
-    changed.
+    If no incident is selected, the *Why?* page explains the incident named in the headline. Call `refresh` whenever the
+    state may have changed.
     """
 
     def __init__(self, view: ViewContext, side: SidePanel, charts: GraphsPanel) -> None:

@@ -1,4 +1,4 @@
-"""The title and the geometry of the window, how its parts share the height, and the order of the Tab key."""
+"""Main window layout helpers: title, saved geometry, height allocation and tab order."""
 
 import math
 from collections.abc import Sequence
@@ -27,7 +27,7 @@ MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
 _ROWS_BELOW_LANES: Final = 4
-"""The lanes of the nodes may cost the timeline one of its `GOOD_ROWS`."""
+"""Timeline rows reserved when sizing the node lanes. The lanes may take up one of the `GOOD_ROWS`."""
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
 _MAX_GRAPH_LIST_PX: Final = 560
@@ -40,7 +40,7 @@ def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
     """Return the window title, such as `(2) prod-eu [PROD] · Helios` or `prod-eu [RECORDING] · Helios`.
 
     Args:
-        source: The shown cluster; None for only the name of the app.
+        source: The current cluster, or None to show only the app name.
         alerts: The number of alerts, shown in parentheses unless it is 0.
     """
     if alerts:
@@ -52,11 +52,11 @@ def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
 
 
 class Heights(NamedTuple):
-    """The result of sharing the height among graphs.
+    """Number and height of the graphs that fit in the available space.
 
     Attributes:
-        graphs: The number of graphs that are shown.
-        graph: The average height of a plot in pixels; 0 if no graph fits.
+        graphs: The number of visible graphs.
+        graph: The average plot height in pixels, or 0 if no graph fits.
     """
 
     graphs: int
@@ -64,7 +64,7 @@ class Heights(NamedTuple):
 
 
 def graphs_px(graphs: int, graph: int) -> int:
-    """Return the height that `graphs` plots of `graph` pixels each need, with their titles and the time axis."""
+    """Return the total height of `graphs` plots of `graph` pixels each, including titles and the time axis."""
     return AXIS_PX + graphs * (graph + GAP_PX + scaled(TITLE_PX))
 
 
@@ -88,11 +88,11 @@ def fit_graphs(room: int, wanted: int) -> Heights:
 
 
 def lanes_room(height: int, dimensions: Dimensions | None = None) -> int:
-    """Return the height that is left for lanes if the latency and one more graph have what they need.
+    """Return the height left for the node lanes after reserving space for the latency graph and one other graph.
 
     Args:
-        height: The height to share, in pixels.
-        dimensions: Supplies the height of a row if the timeline shares that height too.
+        height: The available height in pixels.
+        dimensions: If given, space is also reserved for the timeline, using this row height.
     """
     if dimensions is not None:
         height -= _chips_px(dimensions) + _ROWS_BELOW_LANES * dimensions.row
@@ -104,11 +104,11 @@ def _chips_px(dimensions: Dimensions) -> int:
 
 
 def share_height(room: int, graphs: int, dimensions: Dimensions) -> Heights:
-    """Return how many graphs to show by default, and their height, so that the timeline keeps some rows.
+    """Return the default number and height of graphs, leaving space for a few timeline rows.
 
     Args:
         room: The height below the lanes for graphs and timeline together, in pixels.
-        graphs: The number of wanted graphs. The result can have fewer, or none.
+        graphs: The requested number of graphs. The result may have fewer, or none.
         dimensions: Supplies the height of a timeline row.
     """
     room -= _chips_px(dimensions)
@@ -123,12 +123,15 @@ def share_height(room: int, graphs: int, dimensions: Dimensions) -> Heights:
 
 
 def extra_spacing(height: int) -> int:
-    """Return the pixels to add around the cards and the lanes in a window of this height; 0 if there is no room."""
+    """Return the extra spacing in pixels around the cards and lanes, or 0 if the window is too short."""
     return _SPACING_PX if height >= scaled(_SPACING_FROM_PX) else 0
 
 
 def default_graphs_px(room: int, dimensions: Dimensions) -> int:
-    """Return the graphs' share of `room`. It ignores their number, so that adding one does not move the metric list."""
+    """Return the part of the available height that is allocated to graphs by default.
+
+    The result is independent of the graph count, so that adding a graph does not move the metric list.
+    """
     return graphs_px(*share_height(room, DEFAULT_GRAPH_COUNT, dimensions))
 
 
@@ -143,20 +146,20 @@ def default_heights(room: int, wanted: int, dimensions: Dimensions) -> Heights:
 
 
 def graph_list_width(width: int) -> int:
-    """Return the width of *Custom metrics* and *More graphs* in a window of this width; 0 if there is no room."""
+    """Return the width of the *Custom metrics* and *More graphs* list, or 0 if the window is too narrow."""
     return (
         0 if width < scaled(_GRAPH_LIST_FROM_PX) else min(round(width * _GRAPH_LIST_SHARE), scaled(_MAX_GRAPH_LIST_PX))
     )
 
 
 def save_geometry(settings: QSettings, window: QMainWindow) -> None:
-    """Save position and size of the window."""
+    """Save the window's position and size."""
     settings.setValue("version", _VERSION)
     settings.setValue("geometry", window.saveGeometry())
 
 
 def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
-    """Restore the window's position and size that `save_geometry` stored in `settings`.
+    """Restore the window position and size stored by `save_geometry`.
 
     If no geometry of the current layout version is stored, the window gets the default size, fitted to the screen.
     """
@@ -167,9 +170,9 @@ def restore_geometry(settings: QSettings, window: QMainWindow) -> None:
 
 
 def tab_stops(parts: Sequence[QWidget]) -> list[QWidget]:
-    """Return the widgets that Tab visits: part by part, and within a part line by line.
+    """Return the focusable widgets in tab order: in the order of `parts`, then in reading order within each part.
 
-    Qt's own order is the one in which the widgets were created.
+    This replaces Qt's default tab order, which follows widget creation order.
     """
     return [stop for part in parts if part.isVisible() for stop in _by_line(part)]
 
@@ -179,7 +182,7 @@ def _by_line(part: QWidget) -> list[QWidget]:
     corners = {widget: widget.mapTo(part, QPoint(0, 0)) for widget in widgets if widget.window() is part.window()}
     stops = sorted(corners, key=lambda stop: corners[stop].y())
 
-    # A widget begins a new line if it is more than half a line of text below the top of the last one.
+    # A widget starts a new line if it is more than half a text line below the top of the current line.
     line_tops: dict[QWidget, int] = {}
     top = 0
     for stop in stops:

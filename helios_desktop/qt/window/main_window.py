@@ -1,4 +1,4 @@
-"""The main window: creates its parts, and connects them."""
+"""Main window, which creates the pages and controllers and connects their signals."""
 
 import asyncio
 from collections import Counter
@@ -51,24 +51,25 @@ ORGANISATION: Final = "helios-desktop"
 
 
 def window_settings() -> QSettings:
-    """Return the settings of the window itself, such as its geometry. All others are in the user's settings file."""
+    """Return the `QSettings` store for window state such as geometry. Preferences are in the user's settings file."""
     return QSettings(QSettings.Format.IniFormat, QSettings.Scope.UserScope, ORGANISATION, "window")
 
 
 class MainWindow(QMainWindow):
-    """A window for one cluster at a time, live or recorded. Create it on the loop of `loop.run`, after `load_fonts`.
+    """Main window, showing one live cluster or recording at a time.
 
-    Closing hides the window, and lets `wait_closed` return; then call `shut_down`.
+    Create it inside `loop.run`, after `load_fonts`. Closing only hides the window and unblocks `wait_closed`; call
+    `shut_down` afterwards.
 
     Args:
-        host: Opens clusters and recordings, and has the user's settings.
-        app: Receives the colours of the theme.
-        settings: Stores geometry and layout; see `window_settings`.
-        theme: Overrides the setting until the user chooses a theme; None for no override.
+        host: Application services for opening clusters and recordings and accessing user settings.
+        app: The application to which theme colours are applied.
+        settings: Storage for geometry and layout; see `window_settings`.
+        theme: An optional theme that overrides the setting until the user chooses a theme.
     """
 
     incidents_seen = Signal(object)
-    """The user has asked for the faults, or opened an incident, of this `OpenCluster`."""
+    """Emitted with an `OpenCluster` when the user lists its faults or opens one of its incidents."""
 
     def __init__(
         self,
@@ -89,7 +90,7 @@ class MainWindow(QMainWindow):
         self.appearance = Appearance(app, host.settings, theme)
         theme = self.appearance.theme
         self.view = ViewContext(theme, self.appearance.times, settings)
-        self.view.setParent(self)  # so that its connections to functions end with the window
+        self.view.setParent(self)  # disconnects its signals when the window is destroyed
 
         self._start_controller = StartController(
             host,
@@ -154,11 +155,11 @@ class MainWindow(QMainWindow):
     # Called by the application
 
     def show_error(self, message: str) -> None:
-        """Show an error in the banner until it is dismissed or the source changes; "" removes the error."""
+        """Show an error in the banner until it is dismissed or the source changes. Pass "" to clear the error."""
         self._banner.show_error(message)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
-        """Count the alerts of all clusters: open alerts in the title, new alerts above the timeline and in the menu."""
+        """Update the alert counts: open alerts in the title, and unseen alerts above the timeline and in the menu."""
         self._alerts = alerts
         self._count_alerts()
         self.throttle.request_refresh()
@@ -183,7 +184,7 @@ class MainWindow(QMainWindow):
             self.go_to_alert(min(new_alerts, key=lambda entry: entry.alert.since_ns))
 
     def go_to_alert(self, alert: ClusterAlert) -> None:
-        """Show the cluster of an alert, and its incident or event."""
+        """Navigate to an alert's cluster and open its incident or event."""
         self._go_to_event(alert.opened, alert.event)
         self._mark_incidents_seen()
 
@@ -201,20 +202,20 @@ class MainWindow(QMainWindow):
             self.panels.seek(number)
 
     def sign_in(self, config: ClusterConfig) -> None:
-        """Ask for a cluster's credentials in the Connect dialog, and then connect. Return without waiting.
+        """Prompt for a cluster's credentials in the Connect dialog, then connect. Does not block.
 
         A Connect dialog that is already open is cancelled.
         """
         self._connect_controller.sign_in_now(config)
 
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
-        """Connect to a cluster's unapproved hosts and `new_addresses` if the user agrees. Return without waiting."""
+        """Connect to a cluster's unapproved hosts and `new_addresses` if the user agrees. Does not block."""
         self._connect_controller.request_approval(cluster, new_addresses)
 
     def follow_link(self, link: str) -> None:
         """Ask the user whether to connect to a link such as `helios://gw1:8443`.
 
-        An invalid link is reported in the banner, and raises no error.
+        An invalid link is reported in the banner instead of raising an exception.
         """
         try:
             self._connect_controller.ask_about(address_in(link))
@@ -222,7 +223,7 @@ class MainWindow(QMainWindow):
             self.show_error(str(error))
 
     def bring_to_front(self) -> None:
-        """Show the window, and bring it to the front."""
+        """Restore, raise and activate the window."""
         if self.isMinimized():
             self.showNormal()
         self.raise_()
@@ -234,19 +235,19 @@ class MainWindow(QMainWindow):
         return self._closed.is_set()
 
     async def wait_closed(self) -> None:
-        """Return when the user has closed the window."""
+        """Wait until the user closes the window."""
         await self._closed.wait()
 
     async def shut_down(self) -> None:
         """Stop all tasks and close all files. The window must not be used afterwards."""
         self._subscriptions.close()
         self.throttle.stop()
-        self.panels.close_files()  # first, so that they start no more tasks
+        self.panels.close_files()  # first, so that the panels start no more tasks
         await self._tasks.close()
         await self.view.navigator.shut_down()
         self._start_controller.close()
 
-    # Following what is shown
+    # Source and navigation changes
 
     def _follow_source(self) -> None:
         self._subscriptions.close()
@@ -254,7 +255,7 @@ class MainWindow(QMainWindow):
             self._subscriptions.callback(monitor.listen(self.throttle.on_observation))
             self._subscriptions.callback(monitor.listen_to_jumps(self._history_changed))
 
-        # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
+        # Start with no control focused, so that Space does not press a button. Tab moves to the first control.
         if not self.panels.has_focus_on_data:
             self._central.setFocus()
         self.settings_controller.show_problems()
@@ -281,14 +282,14 @@ class MainWindow(QMainWindow):
         self.commands.set_context(action_context(self.view))
 
     def _can_wait(self) -> bool:
-        """Return whether periodic messages can be drawn later without a visible difference."""
+        """Return whether refreshes for periodic messages can be deferred without a visible difference."""
         return self.view.is_stable and not (self.view.is_covered or self.panels.lists_periodic)
 
     def _show_title(self) -> None:
         self.setWindowTitle(window_title(self.view.source, sum(alert.is_open for alert in self._alerts)))
 
     def _history_changed(self) -> None:
-        """The log of the live cluster was replaced, or older events were fetched."""
+        """Reload the panels after the live cluster's log was replaced or older events were fetched."""
         self.panels.reload()
         self._show_title()
         self.throttle.request_refresh()
@@ -296,16 +297,16 @@ class MainWindow(QMainWindow):
     # Input
 
     def closeEvent(self, event: QCloseEvent) -> None:
-        """Save the layout and hide. The application deletes the window after everything in it was closed."""
+        """Save the geometry and hide the window. The application deletes it after shutdown completes."""
         save_geometry(self._settings, self)
         self._settings.sync()
         for dialog in self.findChildren(QDialog):
             dialog.close()
         self._closed.set()
-        event.accept()  # a window that refuses to close cancels a logout
+        event.accept()  # ignoring the event would cancel a desktop session logout
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Enter presses the button with the focus, and Escape goes back, if nothing else used the key."""
+        """Handle keys that no child widget consumed: Enter clicks the focused button, and Escape navigates back."""
         focus_widget = QApplication.focusWidget()
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focus_widget, QAbstractButton):
             focus_widget.click()
@@ -331,7 +332,7 @@ class MainWindow(QMainWindow):
 
     @property
     def parts(self) -> tuple[QWidget, ...]:
-        """Everything in the window, in reading order."""
+        """The window's main widgets in reading order."""
         return (self._header, self.start_page, self.all_clusters, *self.panels.in_order, self._banner)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
@@ -346,7 +347,7 @@ class MainWindow(QMainWindow):
             self.playback_controller.open(paths[0])
 
     def _open_menu(self) -> None:
-        """Open the menu of all clusters below the name of the one that is shown."""
+        """Open the cluster menu below the cluster name button."""
         button = self._header.cluster
         if not button.isVisible():
             button = self.all_clusters.cluster
@@ -375,7 +376,7 @@ class MainWindow(QMainWindow):
         self.throttle.refresh()
 
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
-        """Return the possible keys of a setting that is a table, with their titles."""
+        """Return the allowed keys of a table-valued setting, mapped to their display names."""
         clusters = self.clusters.saved if setting == ("alerts", "clusters") else ()
         return {saved_cluster.id: saved_cluster.name for saved_cluster in clusters}
 
@@ -420,7 +421,7 @@ class MainWindow(QMainWindow):
         self.all_clusters.cluster.clicked.connect(self._open_menu)
         self.all_clusters.event_chosen.connect(self._go_to_event)
         self.all_clusters.chosen.connect(navigator.show)
-        self.all_clusters.chosen.connect(navigator.go_live)  # its card showed the present
+        self.all_clusters.chosen.connect(navigator.go_live)  # match the card, which showed the live state
         self.start_page.back.clicked.connect(navigator.go_back)
 
         self.panels.timeline.new_incident_requested.connect(self._open_oldest_new_incident)
@@ -438,7 +439,7 @@ class MainWindow(QMainWindow):
         self.throttle.add(self.panels, lambda: self._banner.show_other_clusters(self._host.opened))
 
     def _all_actions(self) -> tuple[Action, ...]:
-        """Return the actions of all parts."""
+        """Collect the actions of all controllers and panels."""
         return (
             *self._connect_controller.create_actions(),
             *self._start_controller.create_actions(),

@@ -1,4 +1,4 @@
-"""Lets the user mute the alerts of the shown cluster, as for planned work."""
+"""Actions for temporarily muting the current cluster's alerts, for example during maintenance."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -17,13 +17,13 @@ _HOUR_NS: Final = 3_600 * NS
 
 
 class MuteController:
-    """Begins and ends the mute of the shown cluster.
+    """Controller that mutes and unmutes the current cluster's alerts.
 
     Args:
-        mutes: The mutes of all clusters.
-        view: Supplies the cluster.
-        header: Shows until when it is muted, on a button that ends the mute.
-        banner: Confirms each change.
+        mutes: The mute state of all clusters.
+        view: Provides the current cluster.
+        header: Displays the expiry time on its unmute button.
+        banner: Displays a confirmation of each change.
     """
 
     def __init__(self, mutes: Mutes, view: ViewContext, header: Header, banner: Banner) -> None:
@@ -34,7 +34,7 @@ class MuteController:
         header.unmute.clicked.connect(self._unmute)
 
     def create_actions(self) -> Iterator[Action]:
-        """Yield *Mute alerts* for each duration, and *Unmute alerts*."""
+        """Yield a *Mute alerts* action for each duration, followed by *Unmute alerts*."""
         for hours in _HOURS:
             yield Action(
                 id=f"alerts.mute.{hours}",
@@ -55,7 +55,7 @@ class MuteController:
         )
 
     def refresh(self) -> None:
-        """Update the header. Call it regularly, because a mute ends by itself."""
+        """Update the header's mute indicator. Call periodically, because mutes expire."""
         self._header.show_mute(self._until_ns())
 
     def _until_ns(self) -> EpochNs | None:

@@ -1,4 +1,4 @@
-"""The page that shows a cluster: its nodes, graphs and events on one time axis, and details at the right."""
+"""Cluster page, which combines the node cards, graphs, timeline and side panel."""
 
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -62,24 +62,24 @@ from helios_system.tasks import Tasks
 
 _MIN_PANE_PX: Final = 90
 _SPLIT: Final = "splitter"
-"""This is the group of settings with the graphs' share of the splitter, by its orientation."""
+"""Settings group that stores the graph pane's share of the splitter, keyed by orientation."""
 
 
 class Panels(QWidget):
     """The page that shows one cluster: node cards, graphs, timeline and side panel.
 
     Args:
-        view: Supplies the cluster and the shown time.
-        settings: Stores the positions of the splitters, and the choice of graphs.
-        tasks: Runs the background work of the panels.
+        view: Supplies the cluster and the selected time.
+        settings: Stores the splitter positions and the graph selection.
+        tasks: Task group for the panels' background work.
 
     Attributes:
-        header: The window places it above this page.
-        banner: The window places it below this page.
+        header: The status header, which the main window places above this page.
+        banner: The message banner, which the main window places below this page.
     """
 
     incidents_seen = Signal()
-    """The user has asked the timeline for outages or faults."""
+    """Emitted when the user filters the timeline by outages or faults."""
 
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
@@ -116,9 +116,9 @@ class Panels(QWidget):
         self._incidents = IncidentController(view, self.side, self.charts)
 
     def add_to_throttle(self, throttle: RefreshThrottle) -> None:
-        """Make `throttle` refresh the header, the banner and the panels of this page. Call it once."""
+        """Register the header, banner and panels with the refresh throttle. Call only once."""
         throttle.add(self, self._incidents.refresh)
-        # The banner must also be refreshed while it is hidden, so it depends on the visibility of the header.
+        # The banner must refresh even while hidden, so tie it to the header's visibility.
         throttle.add(self.header, self.header.refresh)
         throttle.add(self.header, self.banner.refresh)
         throttle.add(self.demo.leader, self.demo.refresh_leader)
@@ -127,11 +127,11 @@ class Panels(QWidget):
         throttle.add(self.side, self.side.refresh)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions of the timeline and the graphs."""
+        """Return the timeline and graph actions."""
         return (*self.timeline.create_actions(), *self.graph_actions.create_actions())
 
     def palette_sources(self, go_to_note: Callable[[Note], None]) -> tuple[Source, ...]:
-        """Return this page's sources of palette entries. `go_to_note` gets the note that the user picks."""
+        """Return this page's command palette sources. `go_to_note` is called with the note that the user selects."""
         view = self._view
         navigator = view.navigator
         timeline = self.timeline
@@ -154,24 +154,24 @@ class Panels(QWidget):
         return RowKind.PERIODIC in self.timeline.query.listed_kinds
 
     def time_entries(self, query: str) -> Iterator[PaletteEntry]:
-        """Yield the palette entry that goes to the time in `query`, if a cluster or recording is open."""
+        """Yield the palette entry that jumps to the time in `query`, if a cluster or recording is open."""
         if self._view.source is not None:
             data_ns = int(self.charts.known_s[0]) * NS, self._view.end_ns
             yield from time_entries(query, data_ns, self.charts.pin_at, self._view.times)
 
     def show_alert_counts(self, *, unseen: int, elsewhere: int) -> None:
-        """Show how many incidents of this cluster are new, and how many alerts of other clusters are open."""
+        """Display the number of unseen incidents in this cluster and of open alerts in other clusters."""
         self.timeline.header.show_new_incidents(unseen)
         self.header.set_alerts_elsewhere(elsewhere)
 
     def reload(self) -> None:
-        """Read everything again. Call it when the history of the live cluster has changed."""
+        """Reload the timeline, banner and graphs after the live cluster's history has changed."""
         self.timeline.reload()
         self.banner.reset_problems()
         self.charts.redraw()
 
     def _summarize(self) -> None:
-        """Give the header what happened in a recording. A zoom or a filter does not change it."""
+        """Update the recording summary in the header. The summary is independent of zoom and filters."""
         charts = self.charts
         replay = self._view.replay
         totals = self.timeline.totals
@@ -188,7 +188,7 @@ class Panels(QWidget):
         self.header.refresh()
 
     def seek(self, number: int) -> None:
-        """Select the event with this number, and its time. A deleted event is ignored."""
+        """Select the event with this number and jump to its time. Do nothing if the event has been deleted."""
         if (event := self.timeline.read(number)) is not None:
             self._view.navigator.select_time(event.at_ns, event_row(number, event))
 
@@ -205,10 +205,10 @@ class Panels(QWidget):
     def add_actions(self, commands: Commands) -> None:
         """Add *Incident report*, *Copy as text* and *Add a note* to the *Why?* page and event details. Call it once.
 
-        The timeline's search field and its button *Enlarge* get the tool tips of their actions.
+        Also set the tooltips of the timeline's search field and *Enlarge* button from their actions.
 
         Args:
-            commands: Must have the actions `recording.report`, `notes.bookmark` and those of the timeline.
+            commands: Must contain `recording.report`, `notes.bookmark` and the timeline actions.
         """
         commands.explain(self.timeline.header.search, "timeline.find")
         commands.explain(self.timeline.header.enlarge, "timeline.enlarge")
@@ -218,10 +218,10 @@ class Panels(QWidget):
             page.add_action("Add a note…", commands["notes.bookmark"])
 
     def _show_connection(self) -> None:
-        """Open the node with the worst connection, or else a message that was not understood, or else the leader."""
+        """Open the node with the worst connection, falling back to the last unrecognized message, then the leader."""
         view = self._view
         if not view.is_present:
-            view.navigator.go_back()  # the button is about the present
+            view.navigator.go_back()  # the button describes the live state
             return
 
         connections = connection_summary(view.state, view.now_ns)
@@ -242,30 +242,30 @@ class Panels(QWidget):
             view.navigator.open_node(view.health.leader or first_node)
 
     def show_why(self) -> None:
-        """Open the explanation of the health in the side panel."""
+        """Open the health explanation in the side panel."""
         self._view.navigator.open_page("why")
 
     def close_files(self) -> None:
-        """Close the files that the timeline and the graphs read. Call it when the window shuts down."""
+        """Close the files opened by the timeline and graphs. Call on shutdown."""
         self.timeline.close_files()
         self.charts.close_files()
 
     # Layout
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Share the height."""
+        """Recompute the layout for the new size."""
         super().resizeEvent(event)
         self._share_height()
 
     @property
     def in_order(self) -> tuple[QWidget, ...]:
-        """The parts of the page in reading order."""
+        """The page's panels in reading order."""
         lists = (self.timeline, self.graph_list.pane)
         middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
         return (self.nodes, *middle, self.side)
 
     def _arrange(self, *, is_wide: bool) -> None:
-        """Put the timeline beside the graphs, or below them."""
+        """Place the timeline beside the graphs if `is_wide`, otherwise below them."""
         if is_wide is self._is_wide:
             return
         self._is_wide = is_wide
@@ -282,11 +282,11 @@ class Panels(QWidget):
         is_enlarged = self._view.nav_state.is_timeline_enlarged
         if is_enlarged != before.is_timeline_enlarged:
             self._graphs_pane.setHidden(is_enlarged)
-            self.splitter.refresh()  # the handle needs its room before the rest is shared
+            self.splitter.refresh()  # lay out the handle before dividing the remaining space
             self._share_height()
 
     def reset_layout(self) -> None:
-        """Forget where the user has dragged the splitters, and restore what is enlarged."""
+        """Reset the splitter positions and restore any enlarged panel to its normal size."""
         self._view.navigator.enlarge(None)
         self._settings.remove(_SPLIT)
         self.side.forget_width()
@@ -325,7 +325,7 @@ class Panels(QWidget):
             right_px = round(self.splitter.width() * (share if was_dragged else 2 / 3))
             self.splitter.setSizes([self.splitter.width() - right_px, right_px])
         else:
-            # A notice takes its room from the last rows of the timeline, so that it moves nothing.
+            # The banner takes its space from the bottom of the timeline, so that nothing else moves.
             notice_px = self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
             full_height = height + notice_px
             room_px = lanes_room(round(share * full_height)) if was_dragged else lanes_room(full_height, dimensions)
@@ -345,7 +345,7 @@ class Panels(QWidget):
         self.charts.set_heights(*graph_heights)
 
     def _place_graph_list(self) -> None:
-        """Show the further graphs as a list if there is room and the server has metrics, otherwise as a menu."""
+        """Offer additional graphs in a list if there is space and the server has metrics, otherwise in a menu."""
         width = self.window().width()
         selection = self.charts.selection
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
@@ -364,7 +364,7 @@ class Panels(QWidget):
         graph_menu(self.charts, button).popup(button.mapToGlobal(button.rect().bottomLeft()))
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Share the room again when the side panel appears or disappears, or the height for it changes."""
+        """Recompute the layout when the side panel is shown or hidden, or the available height changes."""
         if watched is self.splitter:
             has_changed = isinstance(event, QResizeEvent) and event.size().height() != event.oldSize().height()
         else:
@@ -392,7 +392,7 @@ class Panels(QWidget):
         self._lists_pane.setLayout(self._lists)
 
         for pane in (self._graphs_pane, self._lists_pane):
-            pane.setMinimumHeight(_MIN_PANE_PX)  # in place of the height of its content, which follows the splitter
+            pane.setMinimumHeight(_MIN_PANE_PX)  # override the content's minimum height, which depends on the splitter
             self.splitter.addWidget(pane)
         self._arrange(is_wide=False)
         self._main.setLayout(vbox(self.nodes, self.splitter, gap=4, margins=(0, 4, 0, 0), grows=self.splitter))

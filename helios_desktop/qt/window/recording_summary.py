@@ -1,4 +1,4 @@
-"""The headline of a whole recording: what happened in it."""
+"""Summarize an entire recording as a headline."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
@@ -16,7 +16,7 @@ from helios_desktop.qt.widgets.heading import Headline
 from helios_protocol.timestamps import NS
 
 _SPIKE: Final = 10
-"""A peak of this many times the usual value is worth a headline."""
+"""Minimum ratio of the peak to the typical value that counts as a spike."""
 _HINT: Final = "The cards show the end; click a graph for another time."
 
 
@@ -24,8 +24,8 @@ class Peak(NamedTuple):
     """The highest latency in a recording.
 
     Attributes:
-        text: A phrase such as `Latency peaked at 80 ms`; "" without data.
-        is_spike: The peak is at least ten times the usual value.
+        text: A phrase such as `Latency peaked at 80 ms`, or "" if there is no data.
+        is_spike: Whether the peak is at least ten times the typical value.
     """
 
     text: str = ""
@@ -33,7 +33,7 @@ class Peak(NamedTuple):
 
 
 def peak_of(graph: GraphRow) -> Peak:
-    """Describe the highest value of any line in the graph's time range; an empty `Peak` if there is none or it is 0."""
+    """Return the highest value of any line in the graph's time range, or an empty `Peak` if it is missing or 0."""
     rows = (row for row in graph.legend_rows(None) if not row.line.is_total)  # totals predate the recording
     row = max(rows, key=lambda row: row.peak or 0, default=None)
     if row is None or not row.peak:
@@ -45,13 +45,14 @@ def peak_of(graph: GraphRow) -> Peak:
 
 
 def summarize(counts: Mapping[RowKind, int], page: Page, peak: Peak, length_ns: int) -> Headline:
-    """Return the headline of a whole recording, with the remaining facts in its explanatory sentence.
+    """Return a headline that summarizes a recording, with secondary facts in its explanation.
 
-    The headline names the outages or the worst notable incident, else a gap or a latency spike, else the counts.
+    In order of priority, the headline reports outages or the worst notable incident, a gap, a latency spike, or the
+    event counts.
 
     Args:
         counts: The number of rows per kind in the whole timeline.
-        page: Any page of the timeline, for the incidents and the periods.
+        page: Any timeline page, used for its incidents and periods.
         peak: The peak of the latency graph.
         length_ns: The duration of the recording.
     """
@@ -81,7 +82,7 @@ class _WorstIncident(NamedTuple):
 
 
 def _worst(incidents: Sequence[Incident]) -> _WorstIncident:
-    """Return a headline, the length of all outages, and the title of the worst incident; "" for what is missing."""
+    """Return the headline, total outage duration and worst incident title. Fields that do not apply are empty."""
     worst = max(
         incidents, key=lambda incident: (incident.severity, incident.active_ns - incident.since_ns), default=None
     )
@@ -95,7 +96,7 @@ def _worst(incidents: Sequence[Incident]) -> _WorstIncident:
         return _WorstIncident(headline=title, title=title)
 
     times = "once" if len(outages) == 1 else count_text(len(outages), "time")
-    # The sum is only as certain as its most doubtful part.
+    # The total is only as certain as the least certain outage.
     doubtful = max(outages, key=lambda outage: list(Certainty).index(outage.certainty))
     return _WorstIncident(
         headline=f"{capitalized(doubtful.past_effect, *doubtful.observed)} {times}",

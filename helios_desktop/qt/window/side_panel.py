@@ -1,4 +1,4 @@
-"""The panel at the right: one page at a time about the cluster, a node or an event, or the faults of the demo."""
+"""Side panel that hosts the incident, node, event and demo fault pages."""
 
 from typing import Final
 
@@ -19,19 +19,21 @@ from helios_desktop.qt.window.demo_panel import DemoPanel
 Page = DetailsPage | DemoPanel
 MIN_PX: Final = 296
 _MAX_SHARE: Final = 0.6
-"""This is the panel's maximum width, as a share of the width of the window."""
+"""Maximum panel width as a fraction of the window width."""
 _BESIDE_PX: Final = 560
-"""The content beside the panel needs this width. In a window without room for both, the panel takes its place."""
+"""Minimum width of the main content. If the window is too narrow for both, the panel replaces the content."""
 _SETTING: Final = "inspector/width"
 
 
 class SidePanel(QFrame):
-    """The panel at the right, with one page at a time. `add` the pages first; it is hidden until a page is opened.
+    """Right-hand panel that shows one page at a time.
+
+    Register pages with `add`; the panel is hidden until one is opened.
 
     Args:
-        navigator: Says which page is open.
+        navigator: Determines which page is open.
         settings: Stores the width that the user selected.
-        beside: The content at the left. It is hidden while the panel is open in a window too narrow for both.
+        beside: The main content on the left, hidden while the panel is open in a window too narrow for both.
 
     Attributes:
         splitter: Holds `beside` and the panel. Put this widget into the layout.
@@ -82,7 +84,7 @@ class SidePanel(QFrame):
             self.title.setFont(ui_font(dimensions_for(self.window().width()).title, QFont.Weight.DemiBold))
 
     def fit_to_window(self, width: int) -> None:
-        """Give the panel the width that the user selected, as far as a window of `width` pixels has room."""
+        """Resize the panel to the user's preferred width, clamped to fit a window of `width` pixels."""
         most = min(width - _BESIDE_PX, round(width * _MAX_SHARE))
         self._beside.setHidden(most < MIN_PX and not self.isHidden())
         self.setMaximumWidth(width if most < MIN_PX else most)
@@ -94,12 +96,12 @@ class SidePanel(QFrame):
         self.splitter.setSizes([width - own - self.splitter.handleWidth(), own])
 
     def hideEvent(self, event: QHideEvent) -> None:
-        """Show the widget beside the panel again."""
+        """Restore the main content if the panel had replaced it."""
         super().hideEvent(event)
         self.fit_to_window(self.window().width())
 
     def forget_width(self) -> None:
-        """Forget the width that the user selected."""
+        """Clear the saved panel width."""
         self._settings.remove(_SETTING)
 
     def _keep_width(self) -> None:

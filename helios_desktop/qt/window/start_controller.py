@@ -1,4 +1,4 @@
-"""Handles the user's choices on the start page, and keeps its lists up to date."""
+"""Handle start page actions and keep the page's lists up to date."""
 
 import dataclasses
 import tempfile
@@ -32,13 +32,13 @@ from helios_system.tasks import Tasks
 
 
 class StartController:
-    """Owns the start page, `page`, and carries out the choices on it. Call `close` when the window is closed.
+    """Controller that owns the start page and handles its actions. Call `close` when the window closes.
 
     Args:
-        host: Has the saved clusters, and opens the example.
-        view: The files that it shows are added to the recent recordings.
+        host: Provides the saved clusters and opens the example recording.
+        view: The view context. Files opened in it are added to the recent recordings.
         settings: Stores the recent recordings.
-        tasks: Runs the work on files and on the keyring.
+        tasks: Task group for file and keyring operations.
         show_error: Shows an error message to the user.
         list_saved_clusters: Called after the saved clusters or the view's source have changed.
     """
@@ -60,7 +60,7 @@ class StartController:
         self._list_saved_clusters = list_saved_clusters
         self._trash = Trash(host.saved_clusters, host.secrets)
         self._closed_configs: dict[str, ClusterConfig] = {}
-        """How the removed clusters that were open had been connected, by saved ID."""
+        """Configs of clusters that were open when removed, keyed by saved ID. Used to reconnect on undo."""
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self._view = view
         self.page = StartPage(view, settings, tasks, host.journals)
@@ -72,7 +72,7 @@ class StartController:
         playback_controller: PlaybackController,
         settings_controller: SettingsController,
     ) -> None:
-        """Connect the signals of the page to these controllers."""
+        """Connect the start page's signals to the given controllers."""
         page = self.page
         page.demo.clicked.connect(connect_controller.start_demo)
         page.connect_.clicked.connect(connect_controller.ask)
@@ -90,7 +90,7 @@ class StartController:
         page.settings.clicked.connect(settings_controller.show_settings)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the action that opens the example of an etcd incident; empty without support for etcd."""
+        """Return the action that opens the example etcd incident, or an empty tuple if etcd support is missing."""
         text = "Open the example o&f an etcd incident"
         action = Action(
             "recording.example", text, self._show_example, MenuSection.DEMO, synonyms="slow disk", is_for_etcd=True
@@ -108,7 +108,7 @@ class StartController:
         if isinstance(shown, File):
             self.add_recording(shown.path)
         elif self._view.demo is not None and monitor is not None and monitor.recording_path is not None:
-            self.add_recording(monitor.recording_path)  # the next start of the demo is another cluster
+            self.add_recording(monitor.recording_path)  # each demo run is a new cluster
         self._list_saved_clusters()
 
     def add_recording(self, path: Path) -> None:
@@ -122,7 +122,7 @@ class StartController:
             self._example.cleanup()
 
     def _change(self, change: Callable[[], Awaitable[None]]) -> None:
-        """Change the saved clusters in a task, since the keyring can be slow. Show the result, or the error."""
+        """Run a saved cluster operation in the background, as the keyring can be slow, and show the result or error."""
 
         async def run() -> None:
             try:
@@ -137,7 +137,7 @@ class StartController:
     async def _remove(self, saved_cluster: SavedCluster) -> None:
         await self._trash.remove(saved_cluster)
         if (cluster := find_saved(self._host.opened, saved_cluster.id)) is not None:
-            # What applied only to its first opening must not happen again.
+            # Clear the options that apply only to the first connection.
             config = dataclasses.replace(cluster.config, begins_history=False, past=None)
             self._closed_configs[saved_cluster.id] = config
             await self._host.close(cluster)
@@ -162,7 +162,7 @@ class StartController:
     async def _open_example(self) -> None:
         try:
             self._example = self._example or tempfile.TemporaryDirectory(prefix="helios-")
-            # A file of its own each time, because an earlier one may be open or incomplete.
+            # Use a new file each time, because an earlier file may be open or incomplete.
             path = Path(self._example.name, f"example-{time.time_ns()}.helios")
             await in_thread(partial(write_example, path))
         except FAILURES as error:
