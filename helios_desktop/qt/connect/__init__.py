@@ -1,1 +1,1 @@
-"""The Connect dialog, its connection check, and the other ways to open a cluster."""
+"""Connect dialog, connection check and the controller that opens clusters."""

@@ -35,9 +35,9 @@ def one_off_options(saved: SavedCluster, in_use: SavedCluster, entered: SavedClu
     """Return the names of the TLS fields that differ from the saved cluster although the user did not edit them.
 
     Args:
-        saved: The cluster in the file.
-        in_use: The settings of the open cluster, which filled the form.
-        entered: The values of the form.
+        saved: The cluster as saved on disk.
+        in_use: The settings of the open cluster, used to prefill the form.
+        entered: The current form values.
     """
     unedited = (name for name in _TLS_OPTIONS if _value(entered, name) == _value(in_use, name))
     return [name for name in unedited if _value(entered, name) != _value(saved, name)]

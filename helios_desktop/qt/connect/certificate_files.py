@@ -1,4 +1,4 @@
-"""Describes the files for TLS in a few words, as soon as they are chosen. Without Qt."""
+"""Validate and summarize the TLS files selected in the Connect dialog. Does not depend on Qt."""
 
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -13,12 +13,12 @@ _KEY: Final = b"PRIVATE KEY-----"
 
 
 class FileNote(NamedTuple):
-    """The note below the field of a TLS file.
+    """Validation note shown below a TLS file field.
 
     Attributes:
-        text: What the file is, or what is wrong with it; "" for no note.
-        is_problem: The text is shown as an error.
-        is_unreadable: The path does not lead to a readable file.
+        text: A file summary or error message, or "" for no note.
+        is_problem: Whether the text is shown as an error.
+        is_unreadable: Whether the file is missing or unreadable.
     """
 
     text: str = ""
@@ -27,11 +27,11 @@ class FileNote(NamedTuple):
 
 
 class _UnusableError(Exception):
-    """The message is the text of a `FileNote`."""
+    """Raised when a TLS file cannot be read. The message is used as the `FileNote` text."""
 
 
 def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNote:
-    """Describe the first certificate in a file. An unreadable file results in a note, not in an exception.
+    """Describe the first certificate in a file. Read errors are reported in the note, not raised.
 
     Args:
         path: A PEM file.
@@ -63,11 +63,11 @@ def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNot
 
 
 def describe_key(path: str, cert_path: str) -> FileNote:
-    """Describe a private key, and whether it matches the client certificate. An unreadable key results in a note.
+    """Describe a private key and check it against the client certificate. Read errors are reported in the note.
 
     Args:
-        path: The PEM file of the key; "" to look for the key in the certificate's file.
-        cert_path: The PEM file of the client certificate; "" for none.
+        path: The key's PEM file, or "" to look for the key in the certificate file.
+        cert_path: The client certificate's PEM file, or "" if there is none.
     """
     certificate = _read_if_possible(cert_path)
     has_certificate = read_pem(certificate) is not None
@@ -87,14 +87,14 @@ def describe_key(path: str, cert_path: str) -> FileNote:
         return FileNote("A private key; it needs its certificate")
 
     try:
-        Tls(cert_path, cert_path, path).load()  # with any CA file, the system's certificates are not read
+        Tls(cert_path, cert_path, path).load()  # passing any CA file skips loading the system certificates
     except TrustError:
         return FileNote("Does not match the client certificate", is_problem=True)
     return FileNote("Matches the client certificate" if path else "In the file of the client certificate")
 
 
 def day_text(time_s: int) -> str:
-    """Return the UTC date, such as `2026-11-23`, of a time in seconds since the epoch."""
+    """Format a Unix timestamp in seconds as a UTC date, such as `2026-11-23`."""
     return date_text(time_s * NS, TimeStyle.UTC)
 
 
@@ -106,7 +106,7 @@ def _read_if_possible(path: str) -> bytes:
 
 
 def _read(path: str) -> bytes:
-    """Read a regular file. Others are refused, because a pipe or a device could block the window."""
+    """Read a regular file. Pipes and devices are rejected because they could block the GUI."""
     file = Path(path)
     try:
         file.stat()

@@ -1,4 +1,4 @@
-"""Runs a connection test without blocking the window, and shows its verdict, its steps and the members."""
+"""Widget that runs a connection test in the background and displays the results."""
 
 import asyncio
 import time
@@ -39,32 +39,31 @@ from helios_system.tasks import Tasks
 RunCheck = Callable[[ClusterCheck], Awaitable[None]]
 _INSET: Final = 16
 _INDENT: Final = 40
-"""This is the distance from the edge to the text after a symbol, in pixels."""
+"""Left offset in pixels of text that follows a symbol."""
 _LONG_NAME: Final = "a-long-member-name"
 _SYMBOLS: Final[dict[Outcome | Role, str]] = {Outcome.OK: "check", Outcome.FAILED: "cross", Outcome.NOTE: "warning"}
 _SYMBOLS.update(ROLE_SYMBOLS.items())
 
 
 class ConnectionTest(QWidget):
-    """The connection test at the right of the Connect dialog. The dialog places `button` and `copy`.
+    """Connection test pane of the Connect dialog. The dialog adds `button` and `copy` to its own layout.
 
-    `button` cancels a running test. Otherwise it only emits `requested`, and the owner must call `start` with the
-    configuration. `changed` reports each new `summary`.
+    Clicking `button` cancels a running test. Otherwise it emits `requested`, and the owner must call `start` with the
+    configuration. `changed` is emitted whenever `summary` is updated.
 
     Args:
-        tasks: Runs the test.
-        run_check: Is called with the `ClusterCheck` that `start` creates, and awaited. An example is the unbound
-            method `ClusterCheck.run`.
+        tasks: Task group in which the test runs.
+        run_check: Coroutine function that runs the `ClusterCheck` created by `start`, such as `ClusterCheck.run`.
 
     Attributes:
-        check: The test that runs or has ended; None if there is none for what is entered now.
-        summary: The result that is shown.
+        check: The running or completed test, or None if the current input has not been tested.
+        summary: The displayed result.
     """
 
     requested = Signal()
-    """The button was pressed, and no test runs."""
+    """Emitted when the button is clicked while no test is running."""
     changed = Signal()
-    """There is a new result, or the test has started, ended or was cleared."""
+    """Emitted when the test starts, produces a result, ends or is cleared."""
 
     def __init__(self, tasks: Tasks, run_check: RunCheck) -> None:
         super().__init__()
@@ -88,11 +87,11 @@ class ConnectionTest(QWidget):
 
     @property
     def is_running(self) -> bool:
-        """Whether a test has been started, and has neither finished nor been stopped."""
+        """Whether a test is in progress."""
         return self._task is not None
 
     def start(self, config: ClusterConfig, new_addresses: Sequence[Address]) -> None:
-        """Start a `ClusterCheck` with these arguments in a task, and cancel any earlier test."""
+        """Start a `ClusterCheck` in the background, cancelling any test in progress."""
         self.stop()
         check = ClusterCheck(config, lambda: self._on_result(check), new_addresses)
         self.check = check
@@ -100,7 +99,7 @@ class ConnectionTest(QWidget):
         self._on_result(check)
 
     def stop(self) -> None:
-        """Cancel the running test, and keep its steps in view. Its connections are closed in the background."""
+        """Cancel the running test but keep its steps visible. Its connections are closed in the background."""
         if self._task is not None:
             self._tasks.cancel(self._task)
             self._abandon("Test cancelled")
@@ -181,7 +180,7 @@ class ConnectionTest(QWidget):
 
 
 def _fill(column: QBoxLayout, rows: Sequence[SummaryRow], names: ShortNames | None) -> None:
-    """Replace the rows. With `names` they are members, whose states are aligned."""
+    """Replace the rows in `column`. For member rows, pass `names` to shorten long member names."""
     while (item := column.takeAt(0)) is not None:
         if (widget := item.widget()) is not None:
             widget.hide()
@@ -214,7 +213,7 @@ def _mark_colour(mark: Outcome | Role, theme: Theme) -> QColor:
 
 
 class _ResultRow(QWidget):
-    """A step or a member. `name` is its name as shown, and `name_px` the width of that column."""
+    """Row widget for a test step or member. `name` is the display name, and `name_px` is the name column's width."""
 
     def __init__(self, row: SummaryRow, name: str, name_px: float) -> None:
         super().__init__()
@@ -235,7 +234,7 @@ class _ResultRow(QWidget):
 
 
 class _VerdictBox(QFrame):
-    """The verdict in a few words, and a sentence. It is red after a failure."""
+    """Box that shows the overall test result as a title and explanation. Turns red on failure."""
 
     def __init__(self) -> None:
         super().__init__()

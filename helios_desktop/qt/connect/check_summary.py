@@ -1,4 +1,4 @@
-"""Words for a connection test: one verdict, the steps that ran at all servers together, and the members. Without Qt."""
+"""Summarize a connection test for display: overall result, steps and members. Does not depend on Qt."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -30,11 +30,11 @@ _PHRASES: Final = {
     CheckStep.MEMBER_STATUS: ("Status received", "No status received"),
     CheckStep.METRICS: ("Metrics received", "No metrics received"),
 }
-"""A step has a phrase for passing and one for failing. Without a phrase, a step that passed is only in the details."""
+"""Success and failure labels for each step. An unlisted step that passes appears only in the copied details."""
 _TITLES: Final = {
     Cause.INTERCEPTED: "A proxy or web server responded",
 }
-"""These are the titles of the failures whose own sentence is too long for a title."""
+"""Short titles for failures whose default message is too long."""
 _TLS_PROBLEMS: Final = {
     Diagnosis.CLIENT_CERTIFICATE_EXPIRED: ("Client certificate expired", "cert_file"),
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: ("Client certificate required", "cert_file"),
@@ -49,7 +49,7 @@ _TLS_PROBLEMS: Final = {
     Diagnosis.CA_EXPIRED: ("", "ca_file"),
     Diagnosis.PORT_REQUIRES_TLS: ("", "ca_file"),
 }
-"""Each problem has a title, and the row of the form that can fix it; "" stands for the usual ones."""
+"""Title and relevant form row for each TLS diagnosis. An empty string selects the default."""
 _OTHER_KIND: Final = "If it is not Helios, choose its kind above."
 _ADVICE: Final = {
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key.",
@@ -69,14 +69,14 @@ _ADVICE_BY_CAUSE: Final = {
 
 
 class SummaryRow(NamedTuple):
-    """A step or a member in the result of a connection test.
+    """A step or member row in the connection test results.
 
     Attributes:
-        mark: Selects the symbol: an outcome, or the role of a member.
-        name: The step in words, or the ID of the member.
-        end: The text at the right, such as a duration or a version.
-        middle: The state of a member; "" for a step.
-        note: A warning below the row, in whole sentences; "" for none.
+        mark: The outcome or member role, which determines the symbol.
+        name: The step description or member ID.
+        end: Right-aligned text, such as a duration or version.
+        middle: The member's state, or "" for a step.
+        note: An optional warning shown below the row, in full sentences.
     """
 
     mark: Outcome | Role
@@ -88,16 +88,16 @@ class SummaryRow(NamedTuple):
 
 @dataclass(frozen=True)
 class CheckSummary:
-    """What the dialog shows of a test.
+    """Connection test results, formatted for the Connect dialog.
 
     Attributes:
-        title: The verdict or the progress, in a few words.
-        detail: The sentence below the title.
-        outcome: None if there is no verdict.
-        steps: One row per step that has run, for all servers together.
-        members: One row per member, the leader first.
-        advice: What to do about a failure; "" for nothing.
-        field: The name of the row of `ConnectForm` that can fix the failure; "" for none.
+        title: A short result or progress message.
+        detail: The explanation below the title.
+        outcome: The overall outcome, or None if there is none yet.
+        steps: One row per completed step, aggregated over all servers.
+        members: One row per member, with the leader first.
+        advice: The suggested fix for a failure, or "".
+        field: The name of the `ConnectForm` row to correct, or "".
     """
 
     title: str
@@ -117,11 +117,11 @@ def progress(check: ClusterCheck) -> CheckSummary:
 
 
 def summarise(check: ClusterCheck, now_ns: EpochNs) -> CheckSummary:
-    """Return the verdict, the steps and the members to show for a connection test.
+    """Return the overall result, steps and members of a completed connection test.
 
     Args:
-        check: A test that has ended. For a running test, use `progress`.
-        now_ns: The current time, to say how long ago a certificate expired.
+        check: The completed test. For a running test, use `progress`.
+        now_ns: The current time, used to report how long ago a certificate expired.
     """
     summary = _ready(check) if check.is_ready else _failed(check, now_ns)
     members = () if check.state is None else tuple(_member_rows(check.state))
@@ -145,7 +145,7 @@ def details_text(check: ClusterCheck) -> str:
 
 def _step_rows(check: ClusterCheck) -> tuple[SummaryRow, ...]:
     """Return a row for each step that has run so far, with the worst result of any server."""
-    # An encrypted address has more steps, and so determines their order.
+    # Encrypted addresses have more steps, so they determine the step order.
     plain_last = sorted(check.results, key=lambda address: not address.is_encrypted)
     steps = dict.fromkeys(step for address in plain_last for step in check_plan(address))
 
@@ -177,7 +177,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, results: dict[Address, Check
         address, failure = next(iter(failures.items()))
         if failure.cause is Cause.UNSUPPORTED:
             failed_text = "Address is not supported"
-        # The verdict explains the failure that keeps the dialog open.
+        # A blocking failure needs no note, because the overall result explains it.
         is_tolerated = check.is_ready or failure.cause in POLLED_INSTEAD
         note = _note(address, failure, with_address=total > 1) if is_tolerated else ""
         if passed_count:
@@ -185,7 +185,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, results: dict[Address, Check
         return SummaryRow(Outcome.NOTE if is_tolerated else Outcome.FAILED, failed_text, note=note)
 
     noted_addresses = [address for address, result in results.items() if result.outcome is Outcome.NOTE]
-    # The note of a status is about the cluster's health, which the verdict has.
+    # The member status note describes cluster health, which the overall result already covers.
     if noted_addresses and step is not CheckStep.MEMBER_STATUS:
         address = noted_addresses[0]
         note = _note(address, results[address], with_address=len(noted_addresses) < total)
@@ -225,7 +225,7 @@ def _ready(check: ClusterCheck) -> CheckSummary:
     if health.level is Health.HEALTHY:
         detail = f"The cluster is healthy, and {members}."
     elif health.level is Health.UNKNOWN:
-        detail = as_sentence(members)  # a monitor can need longer than this test for a verdict
+        detail = as_sentence(members)  # evaluating health can take longer than this test runs
     elif health.level is Health.CRITICAL:
         detail = f"{health.headline}. {health.writes_text}"
     else:
@@ -249,7 +249,7 @@ def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
 
 
 def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
-    """Return the verdict about the first server that failed."""
+    """Return a failure summary based on the first server that failed."""
     config = check.config
     address, failure = next(iter(check.failures.items()))
     reason = failure.reason.removeprefix(f"{address.host_and_port}: ")
@@ -281,11 +281,11 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
 
 
 def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> str:
-    """Return the sentence below the title. It names the servers if only some of them failed in this way."""
+    """Return the explanation shown below the title, naming the affected servers if only some had this failure."""
     if not failure.title:
         detail = failure.text
     elif reason:
-        is_prose = reason.partition(" ")[0].isalpha()  # otherwise it may begin with the name of a host or user
+        is_prose = reason.partition(" ")[0].isalpha()  # otherwise it may start with a hostname or username
         detail = as_sentence(reason, "" if is_prose else reason)
     else:
         detail = ""
@@ -316,7 +316,7 @@ def _field_of(failure: CheckResult) -> str:
 
 
 def _advice(result: CheckResult) -> str:
-    """Return the dialog's own advice if the usual one is written for the command line or for an open connection."""
+    """Return the advice for a result, overriding default advice that is meant for the CLI or an open connection."""
     if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE:
         return "Start etcd with --listen-metrics-urls and specify that port as the metrics port."
 

@@ -1,4 +1,4 @@
-"""Compares the data of all members, after saying what that costs them."""
+"""Dialog for checking data consistency across cluster members."""
 
 from PySide6.QtWidgets import QWidget
 
@@ -10,7 +10,7 @@ from helios_system.tasks import Tasks
 
 
 class CompareDialog(ModalDialog):
-    """Offers to compare the data hashes of all members of `monitor`'s cluster, and shows the result.
+    """Dialog that explains the cost of comparing all members' data hashes, runs the comparison and shows the result.
 
     The comparison starts in `tasks` when the user clicks *Compare*. Closing the dialog cancels the comparison.
     """

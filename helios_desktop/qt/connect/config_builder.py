@@ -1,4 +1,4 @@
-"""Makes the configuration of a cluster from a saved cluster and credentials, or names the field that is wrong."""
+"""Build and validate a `ClusterConfig` from saved settings and credentials."""
 
 import re
 from collections.abc import Iterable
@@ -32,11 +32,11 @@ Field = Literal["address", "files", "server_name", "metrics_port", "plain_text",
 
 
 class TargetError(ValueError):
-    """A connection setting or a credential is invalid.
+    """Raised when a connection setting or credential is invalid.
 
     Args:
-        field: The field of the Connect dialog that has the mistake, such as "address" or "token".
-        message: A sentence for the user that says what is wrong with the value.
+        field: The invalid Connect dialog field, such as "address" or "token".
+        message: The user-facing error message.
     """
 
     def __init__(self, field: Field, message: str) -> None:
@@ -45,11 +45,13 @@ class TargetError(ValueError):
 
 
 def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> ClusterConfig:
-    """Return the configuration of a saved cluster; without a name, it is named after its gateways. Reads the CA file.
+    """Validate a saved cluster and build its `ClusterConfig`.
+
+    Reads the CA file. An unnamed cluster is named after its gateways.
 
     Raises:
-        TargetError: An address, the TLS server name, a TLS file or the token is invalid, or the login would be sent
-            unencrypted without permission.
+        TargetError: An address, the TLS server name, a TLS file or the token is invalid, or the credentials would be
+            sent unencrypted without permission.
     """
     try:
         tls_server_name = parse_server_name(saved_cluster.tls_server_name)
@@ -121,10 +123,10 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
 
 
 def cluster_in_use(saved_cluster: SavedCluster, config: ClusterConfig) -> SavedCluster:
-    """Return a saved cluster with the connection settings of `config`, which options such as `--user` can override."""
+    """Return a copy of `saved_cluster` with the connection settings of `config`, including overrides like `--user`."""
     connection = unsaved_cluster(config)
     if with_tls(valid_addresses(saved_cluster), config.tls) == config.addresses:
-        connection = structs.replace(connection, addresses=saved_cluster.addresses)  # as the user wrote them
+        connection = structs.replace(connection, addresses=saved_cluster.addresses)  # keep the user's spelling
 
     return structs.replace(
         connection,
@@ -138,7 +140,7 @@ def cluster_in_use(saved_cluster: SavedCluster, config: ClusterConfig) -> SavedC
 
 
 def valid_addresses(saved_cluster: SavedCluster) -> tuple[Address, ...]:
-    """Return the addresses of a saved cluster; empty if they have a mistake."""
+    """Parse a saved cluster's addresses. Return an empty tuple if any is invalid."""
     try:
         return parse_addresses("\n".join(saved_cluster.addresses))
     except AddressError:
@@ -146,20 +148,21 @@ def valid_addresses(saved_cluster: SavedCluster) -> tuple[Address, ...]:
 
 
 def unencrypted_hosts(addresses: Iterable[Address]) -> list[str]:
-    """Return the hosts to which a login would cross the network without encryption."""
+    """Return the non-loopback hosts that would receive credentials unencrypted."""
     return [address.host for address in addresses if not (address.is_encrypted or address.is_loopback)]
 
 
 def plain_text_warning(host: str) -> str:
-    """Return the warning that the login would be sent to `host` without encryption."""
+    """Return a warning that credentials would be sent to `host` unencrypted."""
     return f"Your login would be sent to {host} unencrypted. Use https://, or allow that."
 
 
 def missing_gateways(monitor: Monitor) -> dict[str, str]:
-    """Return the members whose gateway the user can add, each with its likely address, or with "".
+    """Map each member without a configured gateway to a guessed address, or to "" if there is no guess.
 
-    An address that has never named its node can be that of any of them. So there are none while such an address is
-    tried for the first time, or if those that have failed are enough for all of them.
+    An address that has never identified its node could belong to any missing member. The result is therefore empty
+    during the first connection attempt to such an address, or if enough of them have failed to account for all missing
+    members.
     """
     state = monitor.state
     if monitor.is_relayed or monitor.config.follows_members or state.is_simulated or state.lists_servers:
@@ -180,22 +183,22 @@ def missing_gateways(monitor: Monitor) -> dict[str, str]:
     if not addresses_by_node or len(missing_nodes) <= nameless_count:
         return {}
 
-    node, address = next(reversed(addresses_by_node.items()))  # a new gateway is most like the one added last
+    node, address = next(reversed(addresses_by_node.items()))  # the last gateway added is the best template
     return {other: guess_gateway(address, node, state.nodes.get(other) or NodeState(other)) for other in missing_nodes}
 
 
 def guess_gateway(address: Address, node: str, other: NodeState) -> str:
-    """Return the likely address of a node's gateway; "" if nothing suggests one.
+    """Guess the address of a node's gateway, or return "" if there is no basis for a guess.
 
-    A gateway is on the host of its node. On one machine, the ports count up like the names of the nodes.
+    Assumes that each gateway runs on its node's host, and that ports on a single host follow the node numbering.
     Node IDs and peer addresses are untrusted, so a host derived from them is validated.
 
     Args:
         address: The address of a known gateway.
         node: The ID of that gateway's node.
-        other: The node whose gateway is wanted.
+        other: The node whose gateway address to guess.
     """
-    if node in address.host and not node.isdigit():  # a bare number is in many addresses by chance
+    if node in address.host and not node.isdigit():  # a numeric ID could match by coincidence
         return _with_untrusted_host(address, address.host.replace(node, other.id))
 
     host = other.address.rpartition(":")[0].strip("[]")
@@ -215,6 +218,6 @@ def _with_untrusted_host(address: Address, host: str) -> str:
 
 
 def _number(name: str) -> int:
-    """Return the number at the end of a node's name, 0 without one."""
+    """Return the numeric suffix of a node name, or 0 if there is none."""
     match = re.search(r"\d{1,4}$", name)
     return int(match[0]) if match else 0

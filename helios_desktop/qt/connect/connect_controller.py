@@ -1,4 +1,4 @@
-"""Opens the connection that the user chose, asks for what is missing, and changes the one that is open."""
+"""Open, edit and reconnect cluster connections, prompting for missing credentials."""
 
 import dataclasses
 from collections.abc import Callable, Coroutine, Iterator, Sequence
@@ -34,20 +34,20 @@ Command = Callable[[], Coroutine[Any, Any, None]]
 
 
 class ConnectController:
-    """Runs the commands that open a connection as tasks, one at a time.
+    """Controller that runs connection commands in the background, one at a time.
 
-    While a command runs, further commands are ignored. Only requests from outside the window wait for their turn.
-    A command about the shown cluster does nothing if no cluster is shown.
+    While the controller is busy, new commands are ignored, except for external requests such as links, which are
+    queued. Commands that act on the current cluster do nothing if no cluster is displayed.
 
     Args:
-        host: Opens the clusters, and has the saved clusters with their secrets.
-        navigator: Supplies the shown cluster.
-        window: The parent of the dialogs.
-        tasks: Runs the commands.
+        host: Opens clusters and provides the saved clusters and their secrets.
+        navigator: Provides the current cluster.
+        window: Parent widget for dialogs.
+        tasks: Task group in which commands run.
         show_error: Shows an error message to the user.
-        show_busy: Called with True when a command starts, and with False when it ends.
+        show_busy: Called with True when a command starts and False when it ends.
         list_saved_clusters: Called after the saved clusters have changed.
-        refresh: Called after `reconnect` and `disconnect`, to refresh the window.
+        refresh: Called after `reconnect` and `disconnect` to refresh the window.
     """
 
     def __init__(
@@ -77,7 +77,7 @@ class ConnectController:
         self.questions = Questions(window)
 
     def create_actions(self) -> Iterator[Action]:
-        """Yield the actions that open the demo or a cluster, and those on the shown connection."""
+        """Yield the actions for starting the demo, connecting to a cluster and managing the current connection."""
         yield Action(
             "cluster.demo",
             "Try the &demo cluster",
@@ -129,41 +129,41 @@ class ConnectController:
     # Commands
 
     def start_demo(self) -> None:
-        """Start the demo cluster in a task, and show it. Ignored while another command of this controller runs."""
+        """Start and display the demo cluster. Does not block, and is ignored while the controller is busy."""
         self._start(self._host.start_demo)
 
     def ask(self) -> None:
-        """Open an empty Connect dialog, and monitor the cluster that the user enters. Return without waiting."""
+        """Open an empty Connect dialog and connect to the cluster that the user enters. Does not block."""
         self._start(partial(self._ask_and_connect, None))
 
     def ask_about(self, address: str) -> None:
         """Open the Connect dialog with an `address` from a link, such as `gw1:8443`, and a warning about its origin.
 
-        Return without waiting. If another command of this controller runs, the dialog opens after that command.
+        Does not block. If the controller is busy, the request is queued.
         """
         reason = "This address came from a link. Log in only if you trust this server."
         cluster = SavedCluster(id="", name="", addresses=(address,))
         self._start(partial(self._ask_and_connect, cluster, reason), can_wait=True)
 
     def open_saved(self, saved_cluster: SavedCluster) -> None:
-        """Connect to a saved cluster in a task. Ask for the password or token if a required one is not stored.
+        """Connect to a saved cluster in the background, prompting for missing credentials.
 
-        Errors are shown to the user. The call is ignored while another command of this controller runs.
+        Errors are shown to the user. The call is ignored while the controller is busy.
         """
         self._start(partial(self._open, saved_cluster))
 
     def open_all(self, saved_clusters: Sequence[SavedCluster]) -> None:
-        """Connect to each saved cluster in turn, in one task, and ask for missing credentials. All stay open.
+        """Connect to the saved clusters sequentially in the background, prompting for missing credentials.
 
-        Errors are shown to the user. The call is ignored while another command of this controller runs.
+        Errors are shown to the user. The call is ignored while the controller is busy.
         """
         self._start(partial(self._open_each, saved_clusters))
 
     def sign_in_now(self, config: ClusterConfig) -> None:
-        """Ask for the credentials of `config` in the Connect dialog, and then connect. Return without waiting.
+        """Prompt for credentials for `config` in the Connect dialog, then connect. Does not block.
 
-        Use it for a cluster that the command line names. Unlike `sign_in_again`, it cancels any open Connect dialog,
-        and is queued instead of ignored while another command runs.
+        Intended for clusters specified on the command line. Unlike `sign_in_again`, this cancels any open Connect
+        dialog and is queued if the controller is busy.
         """
         for dialog in self._window.findChildren(ConnectDialog):
             dialog.reject()
@@ -172,23 +172,23 @@ class ConnectController:
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
         """Connect to a cluster's unapproved hosts and `new_addresses`. Ask first if a secret would leave its scope.
 
-        Return without waiting. If the user declines, nothing changes. New addresses are not saved.
+        Does not block. If the user declines, nothing changes. New addresses are not saved.
         """
         self._start(partial(self._approve, cluster, new_addresses), can_wait=True)
 
     def sign_in_again(self) -> None:
-        """Ask for new credentials of the shown cluster in the Connect dialog, and connect. Return without waiting."""
+        """Prompt for new credentials for the current cluster, then connect. Does not block."""
         if (monitor := self._navigator.live) is not None:
             self._start(partial(self._sign_in, monitor.config))
 
     def save_as_new(self) -> None:
-        """Ask for a name for the shown cluster's addresses, and show them as a new cluster with an empty history."""
+        """Prompt for a name and open the current cluster's addresses as a new cluster with an empty history."""
         if (monitor := self._navigator.live) is not None:
             reason = "Give this cluster a name of its own. It then begins an empty history."
             self._start(partial(self._ask_and_connect, unsaved_cluster(monitor.config), reason, begins_history=True))
 
     def reconnect(self) -> None:
-        """Retry the shown cluster's connection now, or open the cluster again if an error has stopped its monitor.
+        """Retry the current cluster's connection now, or reopen the cluster if its monitor has crashed.
 
         The call does not wait for the connection.
         """
@@ -203,41 +203,41 @@ class ConnectController:
         self._refresh()
 
     def disconnect(self) -> None:
-        """Disconnect from the shown cluster until `reconnect` is called."""
+        """Disconnect from the current cluster until `reconnect` is called."""
         if (monitor := self._navigator.live) is not None:
             monitor.disconnect()
             self._refresh()
 
     def change_gateways(self, added: str, dropped: str) -> None:
-        """Reconnect to the shown cluster in a task, with gateways added or one removed. Errors are shown to the user.
+        """Add gateways to the current cluster, or remove one, and reconnect in the background.
 
-        The credentials are kept. If it is a saved cluster, the new addresses are saved.
+        The credentials are reused, and a saved cluster is updated with the new addresses. Errors are shown to the user.
 
         Args:
-            added: Further addresses as typed, such as `gw2:8443, gw3:8443`. Ignored if `dropped` is given.
-            dropped: The name of the gateway to remove, such as `gw1:8443`; "" for none.
+            added: Addresses to add, as typed, such as `gw2:8443, gw3:8443`. Ignored if `dropped` is given.
+            dropped: The name of the gateway to remove, such as `gw1:8443`, or "".
         """
         if (cluster := self._navigator.cluster) is not None:
             self._start(partial(self._change_gateways, cluster, added, dropped))
 
     def compare_data(self) -> None:
-        """Open the dialog that compares the data of the shown cluster's members."""
+        """Open the data comparison dialog for the current cluster."""
         if (monitor := self._navigator.live) is not None:
             CompareDialog(self._window, monitor, self._tasks).open()
 
     def edit(self, saved_cluster: SavedCluster) -> None:
-        """Open the dialog that edits a saved cluster, without waiting. If it is open, *Save* applies at once."""
+        """Open the edit dialog for a saved cluster without blocking. Changes to an open cluster apply on *Save*."""
         self._start(partial(self._edit, saved_cluster, find_saved(self._host.opened, saved_cluster.id)))
 
     def edit_shown(self) -> None:
-        """Open the dialog that edits the shown cluster, which need not be saved. Return without waiting."""
+        """Open the edit dialog for the current cluster, saved or not. Does not block."""
         if (cluster := self._navigator.cluster) is not None:
             self._start(partial(self._edit, self._saved_cluster_of(cluster.config), cluster))
 
     # Running a command
 
     def _start(self, command: Command, *, can_wait: bool = False) -> None:
-        """Run one command at a time. A second click is ignored, but a request from outside the window waits."""
+        """Start `command` if idle. Otherwise drop it, or make it the next command if `can_wait` is set."""
         if not self._is_busy:
             self._is_busy = True
             self._show_busy(True)
@@ -261,7 +261,7 @@ class ConnectController:
     async def _open(self, saved_cluster: SavedCluster) -> None:
         credentials = await self._store.load(saved_cluster)
         if credentials is None and self._host.secrets.is_persistent:
-            await self._ask_and_connect(saved_cluster)  # which saves the password
+            await self._ask_and_connect(saved_cluster)  # the Connect dialog can save the password
             return
 
         credentials = credentials or await ask_for_password(saved_cluster, self.questions.ask)
@@ -301,7 +301,7 @@ class ConnectController:
         new_addresses = dict.fromkeys(str(address) for address in addresses if address.name != dropped)
 
         saved_cluster = replace(old_cluster, addresses=tuple(new_addresses))
-        # Options of the command line stay in use, but are not saved.
+        # Command-line options remain in effect but are not saved.
         connection = replace(cluster_in_use(old_cluster, config), addresses=saved_cluster.addresses)
         # Clicking Add approves the hosts in the field, but none that were added to the file meanwhile.
         credentials = config.scoped_credentials(destinations_of(added_addresses, config.tls))
@@ -320,7 +320,7 @@ class ConnectController:
         if credentials == old_config.credentials:
             config = dataclasses.replace(config, read_credentials=old_config.read_credentials)
         elif not credentials.has_secret:
-            # The window asks for the password. An empty one would count as a failed login.
+            # Let the GUI prompt for the password. Sending an empty password would count as a failed login.
             config = dataclasses.replace(config, credentials=Credentials(), last_username=credentials.username)
         await self._host.reconfigure(cluster, config)
 
@@ -359,7 +359,7 @@ class ConnectController:
         if cluster is not None:
             await self._reconfigure(cluster, answer.config)
 
-        # Only a change is written, because a locked keyring looks like an empty one.
+        # Write only if something changed, because a locked keyring appears empty.
         credentials = answer.config.credentials
         login_to_keep = credentials if answer.saved_id else Credentials(credentials.username)
         if credentials.is_typed or login_to_keep != in_keyring:
@@ -387,7 +387,7 @@ class ConnectController:
         stored_login: StoredCredentials | None = None,
         connects: bool = True,
     ) -> ConnectResult | None:
-        """Show the Connect dialog, and return the user's answer; None if it was cancelled."""
+        """Show the Connect dialog and return its result, or None if it was cancelled."""
         if known is not None:
             self._store.pin_legacy_scope(self._saved_cluster_by_id(known.id) or known)
 

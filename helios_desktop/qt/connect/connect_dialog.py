@@ -1,4 +1,4 @@
-"""The dialog that connects to a cluster: a choice, its fields at the left, and the connection test at the right."""
+"""Dialog for entering, testing and saving a cluster's connection settings."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -39,7 +39,7 @@ class ConnectResult:
     Attributes:
         config: The entered addresses and credentials.
         saved_cluster: The cluster as it was saved, possibly without one-off options. Its ID is "" if it has no name.
-        saved_id: The ID of the saved cluster under which to store the secrets; "" if they are not to be stored.
+        saved_id: The cluster ID under which to store the secrets, or "" if they should not be stored.
     """
 
     config: ClusterConfig
@@ -48,20 +48,20 @@ class ConnectResult:
 
 
 class ConnectDialog(ModalDialog):
-    """Asks for a cluster's connection settings. Open it with `show_dialog`.
+    """Dialog for a cluster's connection settings. Open it with `show_dialog`.
 
     Args:
-        saved_clusters: Receives the cluster when the dialog is accepted, if the user has named it.
-        parent: A widget of the window that the dialog belongs to.
-        tasks: Runs the connection test.
-        known: The saved cluster that fills the fields initially, if any.
-        reason: A warning above the form, such as why the dialog is shown again; "" for none.
-        stored_login: The present login of `known`, to edit that cluster; None to connect to a cluster.
-        connects: False if the edited cluster is closed, and stays so.
-        run_check: Runs a test. Closing the dialog or changing a field cancels it.
+        saved_clusters: The store to which a named cluster is saved when the dialog is accepted.
+        parent: The parent widget.
+        tasks: Task group for the connection test.
+        known: An optional saved cluster used to prefill the form.
+        reason: An optional warning shown above the form, such as why the dialog has reappeared.
+        stored_login: The current credentials of `known`. Passing them puts the dialog in edit mode.
+        connects: Whether accepting leads to a connection. False when editing a cluster that is not open.
+        run_check: Coroutine function that runs the test. Cancelled when the dialog closes or a field changes.
 
     Attributes:
-        answer: Set when the dialog is accepted.
+        answer: The result, set when the dialog is accepted.
     """
 
     def __init__(
@@ -83,7 +83,7 @@ class ConnectDialog(ModalDialog):
         self._is_editing = stored_login is not None
         self._connects = connects
         self._is_connecting = False
-        """Whether the dialog closes as soon as the running test allows it."""
+        """Whether to accept the dialog as soon as the running test succeeds."""
         self.answer: ConnectResult | None = None
 
         self.reason = make_note(reason, kind="problem")
@@ -104,11 +104,11 @@ class ConnectDialog(ModalDialog):
             self.form.address.setFocus()
 
     def show_secret_store(self, message: str, *, is_persistent: bool) -> None:
-        """Describe the secret store on the *Remember password* option, once the store is known.
+        """Update the *Remember password* checkbox to describe the secret store.
 
         Args:
-            message: The tool tip, which says where secrets are stored.
-            is_persistent: Secrets survive a restart. If False, the label ends with "for this session".
+            message: Tooltip text that explains where secrets are stored.
+            is_persistent: Whether secrets survive a restart. If False, the label ends with "for this session".
         """
         show_tip(self.form.keep, message)
         self.form.keep.setText("Remember password" if is_persistent else "Remember password for this session")
@@ -116,11 +116,11 @@ class ConnectDialog(ModalDialog):
     # Testing and accepting
 
     def accept(self) -> None:
-        """Test the connection unless it has been tested, and accept the dialog once the test has passed.
+        """Test the connection if necessary, and accept the dialog once the test passes.
 
-        A further call connects anyway if the running test has found a working server, or if the failed test
-        `is_worth_watching`, as in an outage. A login that was just refused is not sent again. An edit without a new
-        address is accepted without a test.
+        A second call connects anyway if the running test has found a working server, or if the failed test
+        `is_worth_watching`, as in an outage. Credentials that were just rejected are not resent. Edits that add no
+        address are accepted without a test.
         """
         check = self.test.check
         is_ready = check is not None and check.is_ready
@@ -151,7 +151,10 @@ class ConnectDialog(ModalDialog):
 
     @property
     def _may_connect_anyway(self) -> bool:
-        """While the test runs, one server is enough: another can take half a minute to time out."""
+        """Whether the user may connect although the test has not passed.
+
+        While the test is running, one working server is enough, since others can take half a minute to time out.
+        """
         check = self.test.check
         if check is None or check.is_ready:
             return False
@@ -182,7 +185,7 @@ class ConnectDialog(ModalDialog):
             self.form.focus_row(test.summary.field)
 
     def _finish(self) -> None:
-        """Save the cluster if it has a name, and close. If there is a mistake, show it and stay open."""
+        """Save the cluster if it has a name and close the dialog. On invalid input, show the error and stay open."""
         saved_cluster = self._saved_cluster()
         config = self._config(saved_cluster)
         if config is None or self._ask_for_approval(config, self.accept):
@@ -227,7 +230,7 @@ class ConnectDialog(ModalDialog):
         super().accept()
 
     def _start_test(self, retry: Callable[[], None]) -> None:
-        """Test what is entered, without saving it. If the user must approve a host first, `retry` is called then."""
+        """Test the entered settings without saving them. If a host needs approval, call `retry` once it is approved."""
         config = self._config(self._saved_cluster())
         if config is None:
             return
@@ -238,7 +241,10 @@ class ConnectDialog(ModalDialog):
             self.test.start(config, self._new_addresses(config))
 
     def _ask_for_approval(self, config: ClusterConfig, retry: Callable[[], None]) -> bool:
-        """Ask before a stored secret leaves its scope, and return whether that is needed. *Send* calls `retry`."""
+        """Ask before sending a stored secret to unapproved hosts, and return whether a prompt was opened.
+
+        `retry` is called if the user approves.
+        """
         login = self._stored_login
         if login is None or not config.unapproved:
             return False
@@ -256,7 +262,7 @@ class ConnectDialog(ModalDialog):
     # Reading the form
 
     def _config(self, saved_cluster: SavedCluster) -> ClusterConfig | None:
-        """Return the configuration that was entered; None if there is a mistake, which is then shown."""
+        """Build the config from the form. On invalid input, show the error and return None."""
         credentials = self.form.credentials()
         if self._stored_login is not None and not credentials.has_secret:
             credentials = self._stored_login.credentials_for(saved_cluster)
@@ -291,7 +297,7 @@ class ConnectDialog(ModalDialog):
     # Widgets
 
     def _reveal(self, row: QWidget) -> None:
-        # The row has its place only after the next layout.
+        # The row's position is not known until the next layout pass.
         QTimer.singleShot(0, row, lambda: self._fields.ensureWidgetVisible(row, 0, PAD))
 
     def _build(self) -> None:

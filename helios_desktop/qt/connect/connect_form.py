@@ -1,4 +1,4 @@
-"""The fields of the Connect dialog. Only those that apply to the choice are shown, and only those count."""
+"""Input form of the Connect dialog."""
 
 import time
 from collections.abc import Iterator
@@ -37,29 +37,30 @@ _FILE_FILTERS: Final = ("PEM files (*.pem *.crt *.cer *.key)", "All files (*)")
 
 
 class ConnectForm(QWidget):
-    """The fields of the Connect dialog.
+    """Connection settings form. Fields that do not apply to the selected connection type are hidden and ignored.
 
     Args:
-        known: The saved cluster that fills the fields initially, if any.
-        stored_login: Given if `known` is edited. Its label is then in view, and its secrets can be left blank.
+        known: An optional saved cluster used to prefill the form.
+        stored_login: The current credentials when editing `known`. In edit mode, the environment label is always
+            visible and secrets may be left blank.
 
     Attributes:
-        rows: The rows by name, such as "address" or "password".
-        choices: Selects what to connect to. The dialog places it above the form.
+        rows: Form rows keyed by name, such as "address" or "password".
+        choices: The connection type selector, which the dialog places above the form.
     """
 
     changed = Signal()
-    """A field has changed on which the connection depends."""
+    """Emitted when a field that affects the connection changes."""
     revealed = Signal(QWidget)
-    """This row should be scrolled into view."""
+    """Emitted with a row that should be scrolled into view."""
 
     def __init__(self, known: SavedCluster | None, stored_login: StoredCredentials | None = None) -> None:
         super().__init__()
         self._is_editing = stored_login is not None
         self._has_stored_secret = stored_login is not None and stored_login.credentials.has_secret
         self.choice = GATEWAY
-        self._user_choice = GATEWAY  # what the user has clicked or saved
-        self._last_guess = GATEWAY  # what the address looks like
+        self._user_choice = GATEWAY  # selected or saved by the user
+        self._last_guess = GATEWAY  # inferred from the address
         self._asks_plain_text = False
         self._order: list[str] = []
 
@@ -95,7 +96,7 @@ class ConnectForm(QWidget):
         self._update()
 
     def choose(self, choice: ConnectionType) -> None:
-        """Select the kind of connection and update the fields, as if the user had clicked `choice` in `choices`."""
+        """Select a connection type and update the fields, as if the user had clicked it."""
         self._user_choice = choice
         self._last_guess = guess_choice(self.address.text(), choice)
         if choice is not self.choice:
@@ -103,7 +104,7 @@ class ConnectForm(QWidget):
             self._on_change()
 
     def read(self, base: SavedCluster) -> SavedCluster:
-        """Return a copy of `base` with the entered values. What the form has no field for, such as the ID, is kept."""
+        """Return a copy of `base` with the entered values. Other attributes, such as the ID, are preserved."""
         tls = self._tls()
         return replace(
             base,
@@ -122,7 +123,7 @@ class ConnectForm(QWidget):
         )
 
     def credentials(self) -> Credentials:
-        """Return the entered credentials. If there is a token, a name without a password is ignored."""
+        """Return the entered credentials. If there is a token, a username without a password is ignored."""
         username = self.username.text().strip()
         password = self.password.text()
         token = clean_token(self._text("token"))
@@ -131,11 +132,11 @@ class ConnectForm(QWidget):
         return Credentials(username, password, token, is_typed=True)
 
     def show_error(self, name: str, message: str) -> None:
-        """Show a mistake below a field until the next change, and focus the field.
+        """Focus a field and show an error below it until the next edit.
 
         Args:
-            name: A key of `rows`, or "files" for the TLS file that has a problem.
-            message: The error. For "files", the file's own problem replaces it, if there is one.
+            name: A key of `rows`, or "files" to select the invalid TLS file.
+            message: The error message. For "files", a file-specific error takes precedence.
         """
         if name == "files":
             notes = self._describe_files()
@@ -151,7 +152,7 @@ class ConnectForm(QWidget):
         announce(self, message)
 
     def focus_row(self, name: str) -> None:
-        """Reveal and focus the field of `name`, a key of `rows`; the address field if that row is not in use."""
+        """Reveal and focus the row `name`, falling back to the address field if that row is not in use."""
         if name == "plain_text":
             self._asks_plain_text = True
         elif name in self._more_rows():
@@ -164,10 +165,10 @@ class ConnectForm(QWidget):
             row.field.selectAll()
         self.revealed.emit(row)
 
-    # The rows that apply, and their values
+    # Applicable rows and their values
 
     def _set_choice(self, choice: ConnectionType) -> None:
-        """Set the choice, and open its further rows if one is filled in, so that nothing hidden is used."""
+        """Set the connection type, expanding the advanced rows if any is filled in so that no hidden value is used."""
         self.choice = choice
         is_used = any(self._text(name) for name in choice.more_rows)
         self.more.setChecked(is_used or self.skips_verify.isChecked())
@@ -204,7 +205,7 @@ class ConnectForm(QWidget):
     # Updating the form
 
     def _on_address_change(self) -> None:
-        # Only a change of the guess counts, so that the user can overrule it and go on typing.
+        # Switch only when the guess changes, so that the user can override it and keep typing.
         guess = guess_choice(self.address.text(), self._user_choice)
         if guess is not self._last_guess:
             self._last_guess = guess
@@ -219,7 +220,7 @@ class ConnectForm(QWidget):
         self.changed.emit()
 
     def _update(self) -> None:
-        """Show the rows and hints that apply now, and no earlier mistake."""
+        """Update the visible rows and hints, and clear previous errors."""
         choice = self.choice
         rows = self.rows
         self.choices.buttons[choice].setChecked(True)
@@ -236,7 +237,7 @@ class ConnectForm(QWidget):
         self._arrange()
 
     def _arrange(self) -> None:
-        """Put the rows in the order of the choice, also for Tab."""
+        """Arrange the rows for the selected connection type and update the tab order."""
         order = [*self._main_rows(), "more"]
         if self.more.isChecked():
             order += self._more_rows()
@@ -244,7 +245,7 @@ class ConnectForm(QWidget):
         plain_hosts = self._plain_hosts()
         has_secret = self._has_stored_secret or bool(self.password.text() or self._text("token"))
         if self._asks_plain_text or (plain_hosts and has_secret):
-            # Below the secret, so that its field does not move while it is typed.
+            # Insert the row below the secret, so that the field does not move while the user types.
             secret = "token" if self._text("token") else "password"
             position = order.index(secret) + 1 if secret in order else order.index("name")
             order.insert(position, "plain_text")

@@ -1,4 +1,4 @@
-"""Controls of the Connect dialog: the choice at its top, the addresses, and a row with its label and its note."""
+"""Connect dialog widgets: connection type selector, address field and labelled form row."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -18,15 +18,15 @@ FIELD_PX: Final = 320
 _MIN_LINES: Final = 3
 _MAX_LINES: Final = 5
 _FRAME_PX: Final = 2 * (1 + 5) + 4
-"""This is the height that the style sheet's border and padding add to a field."""
+"""Height that the style sheet's border and padding add to a field."""
 _ENTER: Final = frozenset({Qt.Key.Key_Return, Qt.Key.Key_Enter})
 
 
 class ChoiceBar(QFrame):
-    """Radio buttons side by side, each with a title and a line below it."""
+    """Row of radio buttons for selecting the connection type, each with a title and subtitle."""
 
     chosen = Signal(object)
-    """The user chose this `ConnectionType`."""
+    """Emitted with the `ConnectionType` that the user selected."""
 
     def __init__(self, choices: Sequence[ConnectionType]) -> None:
         super().__init__()
@@ -45,10 +45,10 @@ class ChoiceBar(QFrame):
 
 
 class AddressField(QPlainTextEdit):
-    """One address per line, or several with commas or spaces between them.
+    """Multi-line field for addresses separated by newlines, commas or spaces.
 
-    Tab leaves it, and Enter adds a line. On an empty line or with Ctrl, Enter accepts the dialog. Its
-    height is already right when `textChanged` is emitted.
+    Tab moves the focus, and Enter adds a line. Ctrl+Enter, or Enter on an empty line, accepts the dialog. The height is
+    adjusted before other `textChanged` handlers run.
     """
 
     def __init__(self) -> None:
@@ -64,7 +64,7 @@ class AddressField(QPlainTextEdit):
         self._fit()
 
     def text(self) -> str:
-        """The entered text without surrounding spaces."""
+        """Return the entered text without surrounding whitespace."""
         return self.toPlainText().strip()
 
     def setText(self, text: str) -> None:
@@ -72,17 +72,17 @@ class AddressField(QPlainTextEdit):
         self.setPlainText(text)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Begin a new line with Enter. On an empty line, and with Ctrl, Enter is left to the dialog."""
+        """Insert a newline on Enter. Propagate Ctrl+Enter, and Enter on an empty line, to the dialog."""
         if event.key() not in _ENTER:
             super().keyPressEvent(event)
         elif self.textCursor().block().text() and not event.modifiers() & Qt.KeyboardModifier.ControlModifier:
             self.insertPlainText("\n")  # Qt would insert a line separator, not a new block
         else:
-            event.setModifiers(Qt.KeyboardModifier.NoModifier)  # a dialog only takes the plain key
+            event.setModifiers(Qt.KeyboardModifier.NoModifier)  # dialogs only handle Enter without modifiers
             event.ignore()
 
     def showEvent(self, event: QShowEvent) -> None:
-        """Adjust the height, because the final font is only known now."""
+        """Adjust the height now that the final font is known."""
         super().showEvent(event)
         self._fit()
 
@@ -98,10 +98,10 @@ class FormRow(QWidget):
     """A row of the Connect dialog: a label, a field, and a note below the field.
 
     Args:
-        text: The label; "" for none.
+        text: The label text, or "".
         field: The input widget.
-        hint: The note while `show_note` has set no other text.
-        beside: A widget at the right of the field.
+        hint: The default note text.
+        beside: A widget to the right of the field.
         below: A widget below the note.
     """
 

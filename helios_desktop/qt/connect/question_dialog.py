@@ -12,10 +12,10 @@ from helios_desktop.qt.widgets.labels import make_note
 
 
 class QuestionDialog(ModalDialog):
-    """Asks for a password, which cannot be empty. If the dialog is accepted, read `secret`.
+    """Dialog that prompts for a non-empty password. Read `secret` after it is accepted.
 
     Args:
-        window: The parent, unless a `ModalDialog` is open. The question then appears above that dialog.
+        window: The parent widget. If a `ModalDialog` is open, that dialog is used as the parent instead.
         question: The cluster and the prompt.
     """
 
@@ -38,7 +38,7 @@ class QuestionDialog(ModalDialog):
         self._add_secret()
 
     def _move_to_window(self) -> None:
-        """Stay open, although the dialog below this one is about to be deleted with its children."""
+        """Reparent to the main window to avoid being deleted along with the parent dialog."""
         was_visible = self.isVisible()
         self.setParent(self._window, self.windowFlags())
         if was_visible:
@@ -55,7 +55,7 @@ class QuestionDialog(ModalDialog):
 
 
 class Questions:
-    """Shows password prompts as dialogs above `window`, one at a time."""
+    """Queue that shows password prompts above `window`, one at a time."""
 
     def __init__(self, window: QWidget) -> None:
         self._window = window
@@ -65,11 +65,11 @@ class Questions:
         """Show `question` in a dialog after any earlier questions, and wait for the user without a timeout.
 
         Returns:
-            The typed password. None if the user cancels, or if the window is not visible.
+            The typed password, or None if the user cancels or the window is not visible.
         """
         async with self._turn:
             if not self._window.isVisible():
-                return None  # the program is about to exit
+                return None  # the application is about to exit
 
             dialog = QuestionDialog(self._window, question)
             QApplication.alert(self._window)

@@ -1,4 +1,4 @@
-"""The password or token that an edited connection already has."""
+"""Existing credentials of a connection that is being edited."""
 
 from dataclasses import dataclass
 
@@ -10,10 +10,10 @@ from helios_desktop.qt.connect.config_builder import valid_addresses
 
 @dataclass
 class StoredCredentials:
-    """The login that applies while the fields for the password and the token are empty.
+    """Credentials to use when the password and token fields are left blank.
 
     Attributes:
-        credentials: What the open cluster uses, or else what the keyring has, with its scope.
+        credentials: The open cluster's credentials, falling back to the keyring entry. Includes their scope.
         is_remembered: The initial state of *Remember password*.
     """
 
@@ -21,7 +21,7 @@ class StoredCredentials:
     is_remembered: bool = True
 
     def credentials_for(self, cluster: SavedCluster) -> Credentials:
-        """Return the stored secrets that apply to an edited cluster. Without a username, that is only a token."""
+        """Return the stored credentials that apply to an edited cluster. Without a username, only the token applies."""
         password = self.credentials.password if cluster.username else ""
         token = self.credentials.token if accepts_tokens(valid_addresses(cluster)) else ""
         username = "" if token and not password else cluster.username
