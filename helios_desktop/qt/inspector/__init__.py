@@ -1,1 +1,1 @@
-"""The pages of the side panel with the details of a node, an event or an incident."""
+"""Side panel pages for node, event and incident details."""

@@ -1,4 +1,4 @@
-"""Draws the members, and the links between them that are known to work or to fail."""
+"""Draw a diagram of the cluster members and the working and failed links between them."""
 
 from collections.abc import Sequence
 from math import cos, pi, sin
@@ -15,7 +15,7 @@ from helios_desktop.qt.style.theme import Theme, ui_font
 from helios_protocol.sorting import sorted_names
 
 MAX_NODES: Final = 7
-"""With more nodes, the lines would cross the names."""
+"""Maximum number of nodes in the diagram. With more, the lines would cross the labels."""
 _GAP: Final = 10
 _LINE_PX: Final = 32
 _NAME_PX: Final = 110
@@ -24,13 +24,13 @@ _NAME_PX: Final = 110
 def draw_connectivity(
     links: Sequence[PeerLink], health: ClusterHealth, theme: Theme, width: int, ratio: float
 ) -> QImage | None:
-    """Return a picture of the members and their links; None for fewer than 2 or more than `MAX_NODES` members.
+    """Render the members and their links to an image. Return None unless there are 2 to `MAX_NODES` members.
 
     Args:
         links: Links between members of `health`. A failed link is dashed.
         health: Supplies the members and their roles.
         theme: Supplies the colours.
-        width: In device-independent pixels. The height follows from the number of members.
+        width: The image width in device-independent pixels. The height depends on the number of members.
         ratio: The device pixel ratio of the screen.
     """
     members = health.members
@@ -63,7 +63,7 @@ def draw_connectivity(
 
 
 def _positions(nodes: list[str], width: int) -> dict[str, QPointF]:
-    """Place the first node at the top and the others around, clockwise."""
+    """Arrange the nodes clockwise on an ellipse, starting at the top. Two nodes are placed side by side."""
     count = len(nodes)
     if count == 2:
         return {node: QPointF(width * (0.2 + 0.6 * number), _LINE_PX / 2) for number, node in enumerate(nodes)}

@@ -1,4 +1,4 @@
-"""A page of the side panel: text in sections, with raw messages that open in place, and buttons below."""
+"""Base class and HTML helpers for the side panel's details pages."""
 
 import html
 import re
@@ -39,9 +39,9 @@ from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_CHARACTERS: Final = 20_000
-"""More of a message would take too long to lay out. Copying takes all of it."""
+"""Maximum displayed length of a raw message, to bound layout time. Copying is not truncated."""
 _MAX_DEPTH: Final = 200
-"""More deeply nested text is not indented, because the indentation of each line grows with the depth."""
+"""Maximum JSON nesting depth to pretty-print, since each line's indentation grows with the depth."""
 _JSON_KEY: Final = re.compile(r"(&quot;(?:(?!&quot;).)*&quot;)(?=\s*:)")
 _RAW: Final = "raw:"
 _COPY: Final = "copy:"
@@ -51,14 +51,14 @@ _ICON_PX: Final = 18
 
 
 class DetailLine(NamedTuple):
-    """One line for `lines` or `numbered`. All texts are plain, except `below`.
+    """A table row for `lines` or `numbered`. All fields except `below` are plain text.
 
     Attributes:
         label: The left column, such as a node or a time.
         emphasis: The emphasized beginning of the text.
         text: The rest of the text.
         right: The right column, such as the time of a report.
-        link: Where a click on the text leads; "" for nowhere.
+        link: The text's link target, or "" for no link.
         below: HTML that follows the line.
     """
 
@@ -71,19 +71,19 @@ class DetailLine(NamedTuple):
 
 
 class DetailsPage(QWidget):
-    """Base class of the text pages in the side panel, which calls `refresh`. Subclasses implement `make_body`.
+    """Base class for text pages in the side panel. Subclasses implement `make_body`; the panel calls `refresh`.
 
     Args:
-        view: Supplies the shown cluster, the time and the theme.
+        view: Supplies the current cluster, time and theme.
         title: The initial heading.
 
     Attributes:
-        title: The heading that the side panel shows. The subclass sets it.
-        subject: Identifies what the page is about. If it changes, the text scrolls to its beginning.
+        title: The side panel heading, set by the subclass.
+        subject: An identifier for the displayed item. Changing it resets the scroll position.
     """
 
     followed = Signal(str)
-    """The user clicked a link that the page does not handle itself."""
+    """Emitted with the target of a clicked link that this base class does not handle."""
 
     def __init__(self, view: ViewContext, title: str = "") -> None:
         super().__init__()
@@ -93,10 +93,10 @@ class DetailsPage(QWidget):
         self.title = title
         self.subject = ""
         self.opened = ""
-        """The key of the raw message that is shown."""
+        """Key of the expanded raw message."""
         self.text = DetailsText(view)
         self.origin = make_note()
-        """Who sent the message that is shown, and when. It stays in view while the text scrolls."""
+        """Label with the displayed message's sender and time. Stays visible while the text scrolls."""
         self.origin.setContentsMargins(MARGIN, 4, MARGIN, 4)
         self.origin.hide()
         self.paused_note = make_label("Updates are paused while text is selected.", kind="warning")
@@ -104,7 +104,7 @@ class DetailsPage(QWidget):
         self.paused_note.setContentsMargins(MARGIN, 8, MARGIN, 0)
         self.paused_note.hide()
         self._buttons = hbox(None, margins=(MARGIN, 12, MARGIN, MARGIN))
-        # The note is below the text, so that it moves nothing while the user drags a selection.
+        # Place the note below the text, so that nothing shifts while the user drags a selection.
         self.setLayout(vbox(self.origin, self.text, self.paused_note, self._buttons, grows=self.text))
         self.setFocusProxy(self.text)
         self.text.anchorClicked.connect(self._follow)
@@ -116,16 +116,16 @@ class DetailsPage(QWidget):
         raise NotImplementedError
 
     def refresh(self) -> None:
-        """Rebuild a visible page with `make_body` if the shown time, health level, appearance or width has changed.
+        """Rebuild a visible page with `make_body` if the displayed time, health level, appearance or width has changed.
 
-        In the present, the time counts in whole seconds. Call `redraw` after any other change.
+        In live view, the time is compared in whole seconds. Call `redraw` after any other change.
         """
         view = self._view
         is_waiting = view.is_loading and self._drawn is not None
         show_dimmed(self.text, is_dimmed=is_waiting)
         if is_waiting:
             return
-        # Live, once a second is enough: laying out the text takes longer than everything else in the window.
+        # Limit live updates to one per second: text layout is the most expensive part of a window refresh.
         now = view.now_ns // NS if view.is_present else (view.now_ns, view.missing)
         drawn = now, view.health.level, view.theme, view.times, self.width()
         if self.isVisible() and drawn != self._drawn:
@@ -141,12 +141,12 @@ class DetailsPage(QWidget):
                 self._messages = shown_messages  # the copy links still belong to the old text
 
     def redraw(self) -> None:
-        """Rebuild the page with `make_body` now, or with the next `refresh` after a hidden page is shown."""
+        """Force a rebuild of the page. A hidden page is rebuilt on the first `refresh` after it is shown."""
         self._drawn = None
         self.refresh()
 
     def add_button(self, text: str, run: Callable[[], object]) -> ToolButton:
-        """Add a button labelled `text` below the page, and return it. A click deselects any text, and calls `run`."""
+        """Add a button below the page and return it. Clicking it clears the text selection and calls `run`."""
         button = ToolButton(text, kind="filled")
         button.clicked.connect(self.text.clear_selection)
         button.clicked.connect(lambda _is_checked: run())
@@ -154,7 +154,7 @@ class DetailsPage(QWidget):
         return button
 
     def add_action(self, text: str, action: QAction) -> None:
-        """Add a button for an action of the window. It is hidden while the action is not available."""
+        """Add a button that triggers `action` and is hidden while the action is disabled."""
         button = self.add_button(text, action.trigger)
 
         def follow() -> None:
@@ -169,11 +169,11 @@ class DetailsPage(QWidget):
 
         Args:
             key: Identifies the message within the page.
-            text: The message as it arrived.
+            text: The raw message.
             is_open: Always show the message expanded.
 
         Returns:
-            The link target that expands and collapses the message, and the message as HTML, "" while it is collapsed.
+            A tuple of the link target that toggles the message and the message's HTML, which is "" while collapsed.
         """
         self._messages[key] = text
         shown = "" if key != self.opened and not is_open else message_html(text, _COPY + key, self._view.theme)
@@ -193,7 +193,7 @@ class DetailsPage(QWidget):
         )
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Draw pictures for the new width."""
+        """Redraw images for the new width."""
         super().resizeEvent(event)
         self.refresh()
 
@@ -220,9 +220,9 @@ class DetailsPage(QWidget):
 
 
 class DetailsText(QTextBrowser):
-    """A text browser that shows the HTML passed to `show_body`, in the colours of the theme.
+    """Text browser that displays themed HTML set with `show_body`.
 
-    While the user has selected text, updates of the same page are skipped. The selection ends when the focus leaves.
+    Updates to the same page are skipped while text is selected. The selection is cleared on focus loss.
 
     Attributes:
         is_stale: Whether the last `show_body` skipped a change.
@@ -234,9 +234,9 @@ class DetailsText(QTextBrowser):
         self._shown = ("", "")
         self.is_stale = False
         self.images: Mapping[str, QImage] = {}
-        """The images by name, for `<img src=…>`."""
+        """Images keyed by their `<img src=…>` name."""
         self.marked: list[str] = []
-        """The last keys on the way to a line of JSON. It is highlighted, and a new subject opens there."""
+        """Key path suffix of the JSON line to highlight. The view scrolls to that line when the subject changes."""
         self.setProperty("kind", "page")
         self.setFrameShape(QFrame.Shape.NoFrame)
         self.setOpenLinks(False)
@@ -245,7 +245,7 @@ class DetailsText(QTextBrowser):
 
     @property
     def plain_text(self) -> str:
-        """The page as text, without pictures."""
+        """The page as plain text, without images."""
         return self.toPlainText().replace("\N{OBJECT REPLACEMENT CHARACTER}", "").strip()
 
     @property
@@ -257,7 +257,7 @@ class DetailsText(QTextBrowser):
 
     @property
     def has_selected_text(self) -> bool:
-        """Whether there is a selection, other than a link that Qt selects because it has the focus."""
+        """Whether text is selected, not counting Qt's automatic selection of the focused link."""
         return self.textCursor().hasSelection() and not self.is_link_focused
 
     def _link_before(self, position: int) -> str:
@@ -291,7 +291,10 @@ class DetailsText(QTextBrowser):
             block = block.next()
 
     def _mark(self, *, scrolls: bool) -> None:
-        """Highlight only the last line that matches. A message can repeat a key, and each change costs a layout."""
+        """Highlight the last JSON line that matches `marked`, and optionally scroll to it.
+
+        Only one line is highlighted, because a message may repeat a key and each format change triggers a relayout.
+        """
         block = self.document().begin()
         keys = list[str]()
         found = None
@@ -309,16 +312,16 @@ class DetailsText(QTextBrowser):
                 self.setTextCursor(QTextCursor(found.next()))  # so that the line is not at the very edge
 
     def show_body(self, body: str, subject: str) -> None:
-        """Replace the text of the page.
+        """Replace the page content.
 
         Args:
             body: The HTML, without a style sheet.
-            subject: Identifies what the page is about, such as a node ID. With the same subject as before, the scroll
-                position is kept, and the call is ignored while the user has selected text.
+            subject: An identifier for the displayed item, such as a node ID. If it is unchanged, the scroll position is
+                preserved, and the call is ignored while text is selected.
         """
         theme = self._view.theme
         px = dimensions_for(self.window().width()).body
-        # The document keeps each picture by its name, also if the theme changes.
+        # The document caches images by name, so make the names theme-specific.
         body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.name()[1:]}/')
         body = f"<style>{page_style(theme, px)}</style>{body}"
         is_same_page = subject == self._shown[1]
@@ -339,7 +342,7 @@ class DetailsText(QTextBrowser):
             self._focus_link(link)
 
     def _set_margins(self) -> None:
-        """Set the margins. The scroll bar lies within the right one, so that the text does not move when it appears."""
+        """Set the document margins, fitting the scroll bar into the right margin so that it does not shift the text."""
         bar_px = self.verticalScrollBar().sizeHint().width() if self.document().size().height() > self.height() else 0
         frame = self.document().rootFrame().frameFormat()
         frame.setMargin(MARGIN)
@@ -352,14 +355,14 @@ class DetailsText(QTextBrowser):
             self.document().rootFrame().setFrameFormat(frame)
 
     def loadResource(self, kind: int, name: QUrl | str) -> object:
-        """Return a picture. Nothing is loaded from files or the network."""
+        """Return the named icon or image. Never loads anything from disk or the network."""
         name = name if isinstance(name, str) else name.toString()
         if kind != QTextDocument.ResourceType.ImageResource.value:
             return None
         return self._draw_icon(name.rpartition("/")[2]) if name.startswith(_ICON) else self.images.get(name)
 
     def _draw_icon(self, name: str) -> QImage:
-        """Return a symbol, or a number in a circle."""
+        """Render the named symbol, or a circled number if `name` is numeric."""
         theme = self._view.theme
         ratio = self.devicePixelRatioF()
         box = QRectF(0, 0, _ICON_PX, _ICON_PX)
@@ -380,7 +383,7 @@ class DetailsText(QTextBrowser):
         return image
 
     def focusOutEvent(self, event: QFocusEvent) -> None:
-        """Deselect the text so that updates resume, unless a menu opens: its *Copy* needs the selection."""
+        """Clear the selection so that updates resume, unless the focus moves to a menu whose *Copy* may need it."""
         super().focusOutEvent(event)
         is_menu = event.reason() in {Qt.FocusReason.PopupFocusReason, Qt.FocusReason.MenuBarFocusReason}
         if self.has_selected_text and not is_menu:
@@ -393,26 +396,26 @@ class DetailsText(QTextBrowser):
             self.clear_selection()
 
 
-# --- HTML. All texts are escaped: a server can have written them ------------------------------------------------------
+# HTML helpers. They escape all text, since it may contain untrusted server input.
 
 
 def paragraph(emphasis: str, text: str = "") -> str:
-    """Return an HTML paragraph of `emphasis` in bold, and then `text`. Both are escaped, and either can be ""."""
+    """Return an HTML paragraph with `emphasis` in bold, followed by `text`. Both are escaped and may be empty."""
     return f"<p>{_emphasized(emphasis, text)}</p>"
 
 
 def caption(text: str) -> str:
-    """Return a faint HTML paragraph that names the source of what is above it; "" without a text."""
+    """Return a faint HTML caption for attributing the preceding content, or "" if `text` is empty."""
     return f'<p class="faint">{html.escape(text)}</p>' if text else ""
 
 
 def link_line(text: str, link: str, theme: Theme) -> str:
-    """Return an HTML paragraph with `text`, in the theme's accent colour, that leads to `link`. Both are escaped."""
+    """Return an HTML paragraph containing an accent-coloured link. `text` and `link` are escaped."""
     return f'<p><a style="color:{theme.accent.name()}" href="{html.escape(link)}">{html.escape(text)} ›</a></p>'
 
 
 def section(title: str, *body: str) -> str:
-    """Return a heading with the plain text `title`, followed by the HTML `body`; "" if the body is empty."""
+    """Return an HTML section with a plain-text `title` and an HTML `body`, or "" if the body is empty."""
     content = "".join(body)
     return f'<p class="heading">{html.escape(title)}</p>{content}' if content else ""
 
@@ -422,7 +425,7 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
 
     Args:
         items: The steps, in order.
-        shorten: Shortens the members' names in a sentence. Commands are not changed.
+        shorten: Shortens member names in the step text. Commands are not changed.
     """
     found = []
     for step in items:
@@ -437,20 +440,20 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
 
 
 def cited(emphasis: str, text: str = "", source: str = "", link: str = "") -> str:
-    """Return a statement as HTML, with its source below; "" if there is no statement.
+    """Return a statement as HTML with a source link below it, or "" if the statement is empty.
 
     Args:
         emphasis: The emphasized beginning of the statement.
         text: The rest of the statement.
-        source: The text of the link. It is not shown without a link.
-        link: The target of the link, which is the only argument that is not escaped; "" for none.
+        source: The link text. Ignored if `link` is empty.
+        link: The link target, or "". Unlike the other arguments, it is not escaped.
     """
     below = f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
     return f'<p class="item">{_emphasized(emphasis, text)}</p>{below}' if emphasis or text else ""
 
 
 def numbered(items: Sequence[DetailLine]) -> str:
-    """Return an HTML list whose lines have numbers in circles; "" without items."""
+    """Return an HTML list with circled numbers, or "" if there are no items."""
     rows = "".join(
         f'<tr><td width="25">{_icon(str(number))}</td><td width="68" class="faint">{html.escape(item.label)}</td>'
         f"<td>{_emphasized(item.emphasis, item.text)}</td></tr>"
@@ -464,7 +467,7 @@ def _icon(name: str) -> str:
 
 
 def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:
-    """Return an HTML table with one row per item, and labels in a column `label_px` wide; "" without items."""
+    """Return an HTML table with one row per item and a label column `label_px` wide, or "" if there are no items."""
     if not items:
         return ""
     rows = []
@@ -483,12 +486,12 @@ def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]], old: Sequence[int] = ()) -> str:
-    """Return an HTML table of plain texts.
+    """Return an HTML table with plain-text cells.
 
     Args:
-        head: The titles of the value columns; at least one.
-        rows: Each has a name, and then one value per title.
-        old: The value columns to dim, counted from 1.
+        head: The value column headers. Must not be empty.
+        rows: The rows, each a name followed by one value per header.
+        old: The 1-based indices of the value columns to dim.
     """
     widths = ['width="35%"'] * (len(head) - 1) + [""]  # the last column takes the rest
     cells = "".join(f'<td {px} class="faint">{html.escape(text)}</td>' for px, text in zip(widths, head, strict=True))
@@ -515,8 +518,8 @@ def message_html(text: str, copy: str, theme: Theme) -> str:
     """Return a raw message as HTML, formatted by `pretty`.
 
     Args:
-        text: The message; "" shows that nothing was received.
-        copy: The target of the link *Copy message*.
+        text: The raw message. If empty, a placeholder says that nothing was received.
+        copy: The target of the *Copy message* link.
         theme: Supplies the colours.
     """
     shown = _JSON_KEY.sub(rf'<span style="color:{theme.text_secondary.name()}">\1</span>', html.escape(pretty(text)))
@@ -529,7 +532,10 @@ def message_html(text: str, copy: str, theme: Theme) -> str:
 
 
 def pretty(text: str) -> str:
-    """Return JSON indented, and other text as it is. Numbers keep their digits. A long text is cut and says so."""
+    """Pretty-print JSON, preserving number formatting. Other text is not reformatted.
+
+    Output longer than `MAX_CHARACTERS` is truncated with a notice.
+    """
     shown = text
     if len(text) <= MAX_CHARACTERS:
         depth = max(accumulate((character in "[{") - (character in "]}") for character in text), default=0)
@@ -542,10 +548,10 @@ def pretty(text: str) -> str:
 
 
 def short_time(at_ns: EpochNs | None, now_ns: EpochNs, times: TimeStyle) -> str:
-    """Return a time as `03:12:09`, `23 Dec 03:12` or `5 min ago`.
+    """Format a time as `03:12:09`, `23 Dec 03:12` or `5 min ago`.
 
     Args:
-        at_ns: The time; None returns "".
+        at_ns: The time to format. None produces "".
         now_ns: The current time. The date is included if `at_ns` is on another day.
         times: The time format. `TimeStyle.RELATIVE` selects the age.
     """

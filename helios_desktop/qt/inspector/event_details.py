@@ -1,4 +1,4 @@
-"""One row of the timeline: the message as it arrived, what it means, and what else happened at that time."""
+"""Details page for a timeline event or graph sample: raw message, explanation and related events."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -53,10 +53,10 @@ from helios_desktop.qt.wording.event_text import evidence_text, happened_text, o
 from helios_system.tasks import Tasks
 
 MAX_EVIDENCE: Final = 12
-"""An event seldom follows from more than three messages."""
+"""Maximum number of evidence messages to list. Events rarely have more than three."""
 _ATTEMPTS: Final = 20
 _RETRY_S: Final = 0.3
-"""A live journal has an event within a quarter of a second."""
+"""Delay between journal read attempts. Live events are written within 0.25 s."""
 _OWN_MESSAGE: Final = "message"
 _MESSAGES: Final = frozenset({Kind.FRAME, Kind.REST})
 _EVENT: Final = "event:"
@@ -72,19 +72,21 @@ _RELATIONS: Final = {
 
 
 class EventDetails(DetailsPage):
-    """Shows the selected row, sample or message. It keeps the event of a row, even if memory no longer has it.
+    """Details page for the selected timeline row, sample or message.
+
+    The page retains the row's event even after it is evicted from the in-memory log.
 
     Args:
-        view: Supplies the cluster.
-        tasks: Runs the reading of the journal.
-        find_older: Returns the event with a number that is no longer in memory; None if it was deleted.
-        incidents: Returns all incidents of the cluster.
+        view: Provides the current cluster.
+        tasks: Task group for journal reads.
+        find_older: Looks up an evicted event by number, returning None if it was deleted.
+        incidents: Returns all of the cluster's incidents.
     """
 
     event_activated = Signal(object)
-    """The number of another event, which the user wants to see."""
+    """Emitted with the event number when a related event is clicked."""
     message_found = Signal(object)
-    """The `Observation` that contained the selected sample was read."""
+    """Emitted with the `Observation` that contains the selected sample, once it has been loaded."""
 
     def __init__(
         self,
@@ -109,7 +111,7 @@ class EventDetails(DetailsPage):
 
     @property
     def shown(self) -> Event | None:
-        """The event that is shown."""
+        """The displayed event, if any."""
         return self._event
 
     @property
@@ -121,10 +123,10 @@ class EventDetails(DetailsPage):
     def _number(self) -> int | None:
         return None if self.row is None else self.row.event
 
-    # Reading
+    # Loading
 
     def _follow_row(self, before: NavigationState) -> None:
-        """Start to read what belongs to the selected row: the related events, or the message of a sample."""
+        """Start loading the related events, or the sample's source message, when the selected row changes."""
         nav_state = self._view.nav_state
         if (nav_state.row, nav_state.origin) == (before.row, before.origin):
             return
@@ -175,7 +177,7 @@ class EventDetails(DetailsPage):
             self.message_found.emit(message)
 
     async def _load_related(self, path: Path, number: int) -> None:
-        """Read the related events. A live event can take a moment until it is written."""
+        """Load related events from the journal, retrying because a live event may not have been written yet."""
         for _attempt in range(_ATTEMPTS):
             if (related := await read_journal(path, partial(read_related_events, number=number))) is not None:
                 self._recorded_related = related
@@ -188,18 +190,18 @@ class EventDetails(DetailsPage):
         source = self._view.source
         return None if self._number is None or source is None else source.log.get(self._number)
 
-    # The text of the page
+    # Page content
 
     def make_body(self) -> str:
-        """Return the HTML about the shown event or sample, or a hint if nothing is selected. Also set `title`."""
-        self._event = self._from_memory() or self._event  # a later report can complete it
+        """Set `title` and return the HTML for the selected event or sample, or a hint if nothing is selected."""
+        self._event = self._from_memory() or self._event  # a later report may have updated the event
         show_text(self.origin, self._origin_text())
         if (row := self.row) is None:
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
 
         view = self._view
-        # The viewpoint holds the row as it was when it was opened. A gap or a latency rise may have changed since.
+        # The navigation state holds a snapshot of the row. A gap or latency spike may have changed since.
         current_row = next((period for period in view.periods or () if period.key == row.key), None)
         is_untracked = row.is_lasting and current_row is None
         row = current_row or row
@@ -254,7 +256,7 @@ class EventDetails(DetailsPage):
         return f"From {node_name_of(message.observer, view.latest)} at {at}: {evidence_text(message)}"
 
     def _during(self, at_ns: int) -> str:
-        """Return a link to each incident that was going on at a time."""
+        """Return HTML links to the incidents that were ongoing at `at_ns`."""
         view = self._view
         open_keys = {incident.key for incident in view.latest.open_incidents}
         links = []
@@ -267,7 +269,7 @@ class EventDetails(DetailsPage):
         return "".join(links)
 
     def _advice(self, event: Event) -> list[Step]:
-        """Return what to do about an incident that is still open."""
+        """Return troubleshooting steps if the event belongs to an open incident."""
         view = self._view
         key = event.body.key if isinstance(event.body, Incident) else None
         latest = next((incident for incident in view.navigator.open_incidents if incident.key == key), None)
@@ -288,7 +290,7 @@ class EventDetails(DetailsPage):
         return lines([_related_line(event, related_event) for related_event in related], 64)
 
     def _evidence(self, event: Event, above: Observation | None) -> list[str]:
-        """Return the messages behind an event, each once, without the message that is shown `above`."""
+        """Return HTML for the event's deduplicated source messages, excluding the message already shown `above`."""
         view = self._view
         messages = {"own": event.observation}
         messages |= {str(number): observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
@@ -331,7 +333,7 @@ class EventDetails(DetailsPage):
 
 
 def _path_of(key: SeriesKey) -> list[str]:
-    """Return the last keys on the way to the value of a series in its message; none if it is computed from several."""
+    """Return the JSON key path suffix of a series' value in its message, or [] if it derives from several fields."""
     field = f"{key.stat.replace('interval mean', 'avg')}_value_ms"
     if key.kind == "peer":
         rpc = key.rpc or "append_entries"
@@ -342,7 +344,7 @@ def _path_of(key: SeriesKey) -> list[str]:
 
 
 def _related_line(event: Event, related: RelatedEvent) -> DetailLine:
-    """Return a line with the distance in time, such as `+2.1 s`."""
+    """Return a row for a related event, labelled with its time offset, such as `+2.1 s`."""
     other = related.event
     offset_ns = other.at_ns - event.at_ns
     emphasis, text = change_sentence(other)

@@ -1,4 +1,4 @@
-"""Explains an incident, open or over: why, what it meant for writes, its timeline, the evidence, and what to do."""
+"""Details page for an open or resolved incident: cause, impact on writes, timeline, evidence and advice."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
@@ -40,20 +40,23 @@ from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_system.tasks import LatestTask, Tasks
 
 MAX_REASONS: Final = 16
-"""The most severe reasons come first, so a large cluster loses only the least important ones."""
+"""Maximum number of health reasons to list. Reasons are sorted by severity, so the least important are dropped."""
 _SHARES: Final = (0.5, 0.75, 0.9, 0.25)
-"""Failed links are searched at these points of a past incident. Near its ends, the reports may not show them."""
+"""Fractions of a past incident's duration at which to look for failed links.
+
+Reports near the start or end of the incident may not show the failure.
+"""
 
 
 class IncidentDetails(DetailsPage):
-    """The side panel's page that explains the incident in `view.description`.
+    """Side panel page that explains the incident in `view.description`.
 
-    Without an incident, the page lists the reports from which the health follows. It does not repeat what the headline
-    says. `offered` returns the titles, by key, of those among some graphs that the user can add.
+    If there is no incident, the page lists the reports behind the health status. Information already in the headline is
+    omitted. The `offered` callback takes graph keys and returns a key-to-title mapping of the graphs that can be added.
     """
 
     graph_chosen = Signal(str)
-    """The user wants to see the graph with this key."""
+    """Emitted with the graph key when a graph link is clicked."""
 
     def __init__(self, view: ViewContext, tasks: Tasks, offered: Callable[[Sequence[str]], Mapping[str, str]]) -> None:
         super().__init__(view)
@@ -67,7 +70,7 @@ class IncidentDetails(DetailsPage):
         view.description_changed.connect(self.redraw)
 
     def make_body(self) -> str:
-        """Return the incident's impact, timeline, evidence and advice as HTML; without an incident, the health."""
+        """Return HTML that explains the incident, or the cluster's health if there is no incident."""
         view = self._view
         description = view.description
         self.text.setAccessibleDescription("")
@@ -80,7 +83,7 @@ class IncidentDetails(DetailsPage):
 
         shorten = view.names.shorten
         is_open = view.is_present and description.incident.until_ns is None
-        # The headline is about the present, and only about what matters most.
+        # The headline covers only the most important current problem.
         is_in_headline = is_open and headline_covers(view.health, description.incident)
         title = description.title if is_in_headline else f"{description.title} {description.duration}".rstrip()
         self.title = shorten(title)
@@ -112,7 +115,7 @@ class IncidentDetails(DetailsPage):
         return body
 
     def copy_text(self) -> None:
-        """Copy the shown incident's description to the clipboard, with the full names of the nodes.
+        """Copy the incident description to the clipboard, with full node names.
 
         If no incident is shown, copy the cluster's health and the text of this page.
         """
@@ -188,7 +191,7 @@ class IncidentDetails(DetailsPage):
         view = self._view
         state = view.state if is_open else self._state_during(description)
         if state is None or not _has_failed_link(state):
-            return ""  # the links that work would say that all is well
+            return ""  # showing only working links would suggest that nothing is wrong
 
         width = max(200, self.text.viewport().width() - 2 * MARGIN)
         links = peer_links(state)
@@ -199,7 +202,7 @@ class IncidentDetails(DetailsPage):
         self.text.setAccessibleDescription(" ".join(link.text for link in links))
         if image != self._picture:
             self._picture = image
-            self._picture_number += 1  # with a new name, the text is laid out again
+            self._picture_number += 1  # a new image name forces a relayout
         name = f"connectivity{self._picture_number}"
         size = image.deviceIndependentSize().toSize()
         self.text.images = {name: image}
@@ -209,7 +212,10 @@ class IncidentDetails(DetailsPage):
         )
 
     def _state_during(self, description: IncidentDescription) -> ClusterState | None:
-        """Return a state in which links failed, once it has been read from the recording."""
+        """Return a state from the incident in which links had failed, loading it in the background on first use.
+
+        Return None while loading, or if no such state is found.
+        """
         source = self._view.source
         path = None if source is None else source.recording_path
         request = None if path is None else (path, description.span_ns)

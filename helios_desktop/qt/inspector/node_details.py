@@ -1,4 +1,4 @@
-"""The details of one node: its state, what to do, who reports what about it, and how it compares with the leader."""
+"""Details page for a node: state, advice, peer reports and a comparison with the leader."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -55,13 +55,13 @@ from helios_system.tasks import LatestTask, Tasks
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
-"""After the first status, the test waits this long for different types of messages."""
+"""Time that the connection test waits for other message types after the first status."""
 _MAX_METRICS: Final = 128
-"""A longer text takes too long to lay out each second."""
+"""Maximum number of metrics to list. A longer list is too slow to lay out every second."""
 
 
 class NodeDetails(DetailsPage):
-    """The side panel's page with the state, advice, metrics and history of one node.
+    """Side panel page with a node's state, advice, metrics and history.
 
     Args:
         view: Supplies the cluster. The page follows `view.node`.
@@ -118,19 +118,19 @@ class NodeDetails(DetailsPage):
             )
         )
 
-    # The monitor's conclusions
+    # Health assessment
 
     def _summary(self, node: NodeState) -> str:
-        """Return what the monitor concludes about the node, beginning with what is wrong."""
+        """Return an HTML summary of the node's health, with problems first."""
         view = self._view
         health = view.health
         member = health.members.get(node.id) or MemberHealth(node.id)
-        # At a past time, only the reason for a loss is worded in hindsight. Others are in the present tense.
+        # In history view, only a lost member's reason is phrased retrospectively. Others use the present tense.
         reason = member.reason if view.past is None or member.is_lost else None
         state_text = f"{view.state.role_word(member)}." if reason is None else reason.text
         findings = [finding for finding in health.findings if node.id in finding.nodes]
         if member.is_lost:
-            # The text of a shared finding tells of each node in turn.
+            # Skip multi-node findings, whose text describes every affected node.
             findings = [finding for finding in findings if len(finding.nodes) == 1]
         problems = [finding.text for finding in findings if finding.level is not Health.HEALTHY]
         notes = [finding.text for finding in findings if finding.level is Health.HEALTHY]
@@ -147,7 +147,7 @@ class NodeDetails(DetailsPage):
         details = []
         if member.is_lost and member.label and member.label != member.lost_text:
             details.append(f"Cause: {member.label[:1].lower()}{member.label[1:]}.")
-        # A node that only the monitor has lost may still take part.
+        # A node that is unreachable only from the monitor may still be participating.
         if member.took_part_ns is not None and not member.silence:
             details.append(f"It last took part {age_text(view.now_ns - member.took_part_ns)} ago.")
         texts = dict.fromkeys((*problems, state_text, *notes))
@@ -155,7 +155,7 @@ class NodeDetails(DetailsPage):
         return paragraph(main_text, " ".join(details)) + caption("Inferred by Helios Desktop.")
 
     def _advice(self, node: NodeState) -> list[Step]:
-        """Return the node's own advice, or else that of a critical cluster, which concerns each node."""
+        """Return troubleshooting steps for the node, falling back to cluster-wide steps if the cluster is critical."""
         view = self._view
         if not view.is_present:
             return []
@@ -167,18 +167,18 @@ class NodeDetails(DetailsPage):
     # Reports
 
     def _report(self, node: NodeState) -> MemberReport:
-        """Return what the node's own server has reported."""
+        """Return the report from the node's own server, or an empty report if there is none."""
         observer = observers_by_node(self._view.state.observers.values()).get(node.id)
         return MemberReport() if observer is None else observer.report
 
     def _reports(self, node: NodeState) -> Iterator[DetailLine]:
-        """Yield what each node has sent about this one."""
+        """Yield a row for each report about this node."""
         view = self._view
         for quote in quotes_about(node.id, view.state, self.clock_text):
             yield DetailLine(quote.sender, "", quote.text, short_time(quote.at_ns, view.now_ns, view.times))
 
     def _connection(self, node: NodeState) -> str:
-        """Return the state and the quality of this program's connection to the node's gateway."""
+        """Return HTML with the state and quality of the monitor's connection to the node's gateway."""
         view = self._view
         observer = observers_by_node(view.state.observers.values(), connected_only=True).get(node.id)
         if observer is None:
@@ -187,7 +187,7 @@ class NodeDetails(DetailsPage):
         return lines([DetailLine("State", phase), *_quality(observer)], 120)
 
     def _status(self, state: ClusterState) -> str | None:
-        """Return the text of the last status that the node's own gateway sent."""
+        """Return the latest raw status message from the node's own gateway, if any."""
         observer = observers_by_node(state.observers.values()).get(self.subject)
         if observer is None or observer.report.status is None:
             return None
@@ -205,7 +205,7 @@ class NodeDetails(DetailsPage):
         self.redraw()
         self.text.scrollToAnchor("status")
 
-    # Addresses and the test
+    # Addresses and connection test
 
     def _address(self) -> Address | None:
         """Return the address of the node's own gateway."""
@@ -254,7 +254,7 @@ class NodeDetails(DetailsPage):
     # Comparison
 
     def _comparison(self, node: NodeState) -> str:
-        """Compare the node with the leader. Values of an old report are dimmed, and the heading says how old."""
+        """Return an HTML table comparing the node with the leader. Stale values are dimmed and show their age."""
         view = self._view
         state = view.state
         nodes = [node]
@@ -287,9 +287,9 @@ class NodeDetails(DetailsPage):
 
 
 def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
-    """Yield what is known of round trip, clock skew and dropped messages."""
+    """Yield rows for round-trip time, clock skew, and unparsed or dropped messages, where known."""
     traffic = gateway.traffic
-    # The round trip of a connection that is gone would look like a sign of life.
+    # Showing a round-trip time for a closed connection would make it look alive.
     if traffic.rtt_ns is not None and gateway.connection.phase in {Phase.LIVE, Phase.POLLING}:
         yield DetailLine("Round trip", latency_text(traffic.rtt_ns / 1e6))
     if traffic.clock_offset_ns is not None:
@@ -305,13 +305,13 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
     if gateway.capabilities.numbers_messages:
         yield DetailLine("Dropped", plural(traffic.lost, "message"))
     elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:
-        # It does not number its messages, so only missing statuses are noticed.
+        # Without sequence numbers, only missing status messages can be detected.
         missed = traffic.counters.missed_statuses
         yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None detected")
 
 
 def _latencies(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
-    """Yield each kind of RPC in the last latency that the node has reported."""
+    """Yield a row for each RPC type in the node's latest latency report."""
     if report.latency is None:
         return
     for rpc, stats in (report.latency.value.aggregated or {}).items():
@@ -345,7 +345,7 @@ def _age_if_old(at_ns: int, now_ns: int) -> str:
 
 
 def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
-    """Yield the counts of restarts and crashes, and the latest events of the process."""
+    """Yield rows for the node's restart and crash counts and its latest lifecycle events."""
     history = node.history
     if history is None:
         return
@@ -363,7 +363,7 @@ def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
 
 
 def _test_line(result: CheckResult) -> DetailLine:
-    """Return one step of the connection test."""
+    """Format a connection test step as a row."""
     signs = {Outcome.OK: "✓", Outcome.FAILED: "✕", Outcome.NOTE: "!", Outcome.SKIPPED: "·"}
     text = " ".join(filter(None, (result.text, result.advice)))
     name = f"{signs[result.outcome]} {step_name(result.step)}"

@@ -1,4 +1,4 @@
-"""Words what the nodes have sent about one node. Nothing here reads a verdict of the monitor."""
+"""Format the reports that cluster members have sent about a node, independently of the health evaluation."""
 
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
@@ -13,7 +13,7 @@ from helios_protocol.timestamps import EpochNs
 
 
 class Quote(NamedTuple):
-    """What one message of the node `sender` says, and when it arrived."""
+    """Summary of one message from the node `sender`, with its arrival time."""
 
     sender: str
     text: str
@@ -21,7 +21,7 @@ class Quote(NamedTuple):
 
 
 def quotes_about(node: str, state: ClusterState, time_text: Callable[[EpochNs], str]) -> Iterator[Quote]:
-    """Yield the last report of the node about itself, and then what the current reports of its peers say about it."""
+    """Yield the node's latest self-report, followed by its peers' current reports about it."""
     evidence = Evidence(state)
     observer = evidence.observers.get(node)
     if observer is not None and (text := _own_text(observer)):
@@ -44,7 +44,7 @@ def _own_text(observer: ObserverState) -> str:
 
     text = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
     status = report.status
-    # After a later change of role, the leader in the status is outdated.
+    # The leader named in the status is stale if the role has changed since.
     if status is not None and status.at_ns == report.reported_ns and status.value.leader not in (None, observer.node):
         text += f" Its leader is {status.value.leader}."
     return text
