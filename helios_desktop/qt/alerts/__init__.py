@@ -1,1 +1,1 @@
-"""Alerts on the desktop: notifications and the tray icon."""
+"""Desktop alerts: notifications and the tray icon."""

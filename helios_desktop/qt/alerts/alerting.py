@@ -1,4 +1,4 @@
-"""The alerts of all open clusters, also of those that the window does not show."""
+"""Track alerts for all open clusters, including background clusters."""
 
 import asyncio
 from collections.abc import Callable
@@ -20,13 +20,13 @@ from helios_system.tasks import Tasks
 
 
 class ClusterAlert(Struct, frozen=True):
-    """An alert, and the cluster that it is about.
+    """An alert and the cluster that it belongs to.
 
     Attributes:
         opened: The cluster.
         alert: The active or resolved alert.
-        event: The number of the event that shows the alert; None if there was none.
-        is_seen: The user has opened the incidents of the cluster since the alert began.
+        event: The number of the corresponding timeline event, or None.
+        is_seen: Whether the user has viewed the cluster's incidents since the alert was raised.
     """
 
     opened: OpenCluster
@@ -36,7 +36,7 @@ class ClusterAlert(Struct, frozen=True):
 
     @property
     def short_text(self) -> str:
-        """The alert's text, with the members' names shortened as in the rest of the window."""
+        """The alert text, with member names shortened as elsewhere in the GUI."""
         return self.opened.names.shorten(self.alert.text)
 
     @property
@@ -51,22 +51,25 @@ class ClusterAlert(Struct, frozen=True):
 
 
 class Alerting(QObject):
-    """Tracks the alerts of all open clusters until `stop`. Replays cause no alerts.
+    """Alert tracker for all open clusters, active until `stop` is called. Replays do not raise alerts.
 
     Args:
         fleet: The open clusters. Clusters that are opened later are tracked too.
         settings: Supplies the current alert settings.
-        folder: The folder of the journals, which also has the notification logs.
-        mutes: Says which clusters are muted. A mute follows its cluster if that is edited.
+        folder: The journal directory, which also contains the notification logs.
+        mutes: The mute state of all clusters. Mutes are preserved when a cluster is edited.
         now: Returns the local time.
     """
 
     notified = Signal(object)
-    """Notify the user about this `ClusterAlert`. Not emitted during quiet hours; during a mute, only for an end."""
+    """Emitted with a `ClusterAlert` to notify the user about.
+
+    Suppressed during quiet hours. While the cluster is muted, only resolutions are emitted.
+    """
     closed = Signal(object)
-    """This `OpenCluster` was closed, and its alerts with it."""
+    """Emitted with an `OpenCluster` when it is closed and its alerts are discarded."""
     changed = Signal()
-    """`all` has changed."""
+    """Emitted when `all` changes."""
 
     def __init__(
         self,
@@ -93,24 +96,24 @@ class Alerting(QObject):
         return tuple(cluster.entry(alert) for cluster in self._clusters.values() for alert in cluster.alerting.all)
 
     def deliver(self, tasks: Tasks) -> None:
-        """From now on, also send alerts to the webhook and the command in the settings. `tasks` runs the sending."""
+        """Start delivering alerts to the configured webhook and command, using `tasks` for the background work."""
         self._tasks = tasks
         self._on_fleet_changed()
 
     def mark_seen(self, opened: OpenCluster) -> None:
-        """Remember that the user has seen all present alerts of a cluster."""
+        """Mark all of a cluster's current alerts as seen."""
         if (cluster := self._clusters.get(opened)) is not None:
             cluster.seen = {alert.number for alert in cluster.alerting.all}
             self.changed.emit()
 
     def stop(self) -> None:
-        """Stop checking all clusters."""
+        """Stop alerting for all clusters."""
         self._stop()
         for cluster in self._clusters.values():
             self._stop_cluster(cluster)
 
     def _stop_cluster(self, cluster: "_Cluster") -> None:
-        """Stop checking and delivering. What is due is sent when the cluster is opened again."""
+        """Stop alert checks and delivery for a cluster. Pending notifications are sent when it is reopened."""
         cluster.alerting.stop()
         if self._tasks is not None and cluster.delivery is not None:
             self._tasks.cancel(cluster.delivery)
@@ -153,23 +156,23 @@ class Alerting(QObject):
 
 
 class _Cluster:
-    """An open cluster with its alerts. `seen` has the numbers of the alerts that the user has seen."""
+    """Alert state of one open cluster. `seen` contains the numbers of the alerts that the user has seen."""
 
     def __init__(self, opened: OpenCluster, alerting: ClusterAlerting) -> None:
         self.opened = opened
         self.key = opened.key
-        """Its key at the last change of the fleet, to notice an edit."""
+        """Cluster key as of the last fleet change, used to detect edits."""
         self.alerting = alerting
         self.delivery: asyncio.Task[None] | None = None
         self.seen: set[int] = set()
         self._events: dict[int, int | None] = {}
 
     def entry(self, alert: Alert) -> ClusterAlert:
-        """Return the alert with its event."""
+        """Wrap `alert` in a `ClusterAlert` with its event number and seen flag."""
         return ClusterAlert(self.opened, alert, self._events.get(alert.number), alert.number in self.seen)
 
     def find_events(self) -> None:
-        """Find the events of new alerts, and forget those of alerts that are gone."""
+        """Look up the events for new alerts, and prune the entries for removed alerts."""
         alerts = self.alerting.all
         monitor = self.opened.monitor
         for alert in alerts:

@@ -27,14 +27,14 @@ _REASONS: Final[dict[type, str]] = {FileNotFoundError: "D-Bus is not running", T
 
 
 class NotificationService:
-    """Shows desktop notifications over D-Bus, one per key: a new notification replaces the previous one.
+    """D-Bus notification client. A new notification replaces the previous one with the same key.
 
-    Use it on one loop, and `close` it there. `connect`, `show` and `withdraw` raise `NoServiceError` if they fail for
-    any reason; the next call tries again.
+    Use and `close` the client on a single event loop. `connect`, `show` and `withdraw` raise `NoServiceError` if they
+    fail for any reason; the next call tries again.
 
     Args:
         program: The name of the desktop entry, without `.desktop`.
-        icon: The absolute path of the program's icon.
+        icon: The absolute path of the application icon.
         clicked: Called with the key of a notification that was clicked.
     """
 
@@ -60,7 +60,7 @@ class NotificationService:
 
         Args:
             key: Any value that identifies the notification, for `withdraw` and the `clicked` callback.
-            notice: The texts, the urgency and the sound.
+            notice: The title, body, urgency and sound.
 
         Raises:
             NoServiceError: The call failed, or the service did not respond within 5 s.
@@ -81,11 +81,11 @@ class NotificationService:
                 await _call(bus, Message(NAME, PATH, NAME, "CloseNotification", signature="u", body=[number]))
 
     async def show_count(self, count: int) -> None:
-        """Show `count` as a badge on the program's dock icon; 0 hides the badge. Failures are ignored.
+        """Show `count` as a badge on the app's dock icon; 0 hides the badge. Failures are ignored.
 
         Only docks with Unity's launcher interface, such as Ubuntu's and KDE's, show the badge.
         """
-        # WORKAROUND(PySide6 6.12): `setBadgeNumber` fails, because Qt uses the program's name in an object path, in
+        # WORKAROUND(PySide6 6.12): `setBadgeNumber` fails, because Qt uses the application name in an object path, in
         # which D-Bus allows no hyphen. Remove it when Qt escapes the name.
         path = "/com/canonical/unity/launcherentry/1"
         update = {"count": Variant("x", count), "count-visible": Variant("b", count > 0)}
@@ -95,7 +95,7 @@ class NotificationService:
                 await bus.send(Message.new_signal(path, LAUNCHER, "Update", "sa{sv}", body))
 
     async def close(self) -> None:
-        """Disconnect from the bus. Notifications that are shown stay."""
+        """Disconnect from the bus. Visible notifications remain on screen."""
         bus = self._bus
         self._bus = None
         self._ids.clear()
@@ -106,7 +106,7 @@ class NotificationService:
 
     @asynccontextmanager
     async def _connected(self) -> AsyncIterator[MessageBus]:
-        """Give the bus to one caller at a time, for a limited time. Each failure becomes a `NoServiceError`."""
+        """Provide exclusive, time-limited access to the bus, converting any failure to `NoServiceError`."""
         async with self._lock:
             try:
                 async with asyncio.timeout(_TIMEOUT_S):
@@ -123,13 +123,13 @@ class NotificationService:
                 raise NoServiceError(f"This desktop shows no notifications: {reason}") from error
 
     def _handle_signal(self, message: Message) -> None:
-        """Handle a click on a notification, or forget a notification that was closed."""
+        """Handle the D-Bus signals for clicked and closed notifications."""
         key = next((key for key, number in self._ids.items() if message.body[:1] == [number]), None)
         if key is None:
-            return  # the notification of another program
+            return  # another application's notification
         match message.member, message.body:
             case "ActivationToken", (_number, str(token)):
-                # It comes right before the action, and Qt takes it from here when it activates a window.
+                # The token arrives just before the action. Qt reads this variable when it activates a window.
                 os.environ["XDG_ACTIVATION_TOKEN"] = token
             case "ActionInvoked", _:
                 self._clicked(key)
@@ -138,14 +138,14 @@ class NotificationService:
 
 
 def notify_message(program: str, icon: Path, notice: Notice, replaces: int, *, has_markup: bool) -> Message:
-    """Return the D-Bus call `Notify` that shows a notification.
+    """Build the D-Bus `Notify` call that shows a notification.
 
     Args:
         program: The name of the desktop entry, without `.desktop`.
-        icon: The absolute path of the program's icon.
-        notice: The texts, the urgency and the sound.
-        replaces: The service's ID of the notification to replace; 0 for none.
-        has_markup: The service interprets markup, so text from a server must be escaped.
+        icon: The absolute path of the application icon.
+        notice: The title, body, urgency and sound.
+        replaces: The service's ID of the notification to replace, or 0 for none.
+        has_markup: Whether the service interprets markup, in which case untrusted text must be escaped.
     """
     hints = {
         "urgency": Variant("y", _URGENCIES[notice.urgency]),
@@ -171,6 +171,6 @@ async def _call(bus: MessageBus, message: Message) -> list[Any]:
 
 
 def _bus_address() -> str:
-    """Return the address of the session bus. The default is that of systemd."""
+    """Return the session bus address, defaulting to systemd's socket path."""
     address = os.environ.get("DBUS_SESSION_BUS_ADDRESS")
     return address or f"unix:path={os.environ.get('XDG_RUNTIME_DIR', '/nowhere')}/bus"

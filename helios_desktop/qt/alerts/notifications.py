@@ -1,4 +1,4 @@
-"""Shows alerts as desktop notifications: their texts, and when they appear and disappear."""
+"""Format alerts as desktop notifications, and show and withdraw them."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -20,13 +20,13 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_system.tasks import Tasks
 
 _MAX_TEXT_LENGTH: Final = 400
-"""The text is cut to this many characters, because parts of it can come from a server."""
+"""Maximum length of the alert text, which may contain untrusted server input."""
 _SOUNDS: Final = {Health.CRITICAL: "dialog-error", Health.DEGRADED: "dialog-warning"}
-"""These names come from the freedesktop sound naming specification."""
+"""Sound for each health level, named according to the freedesktop sound naming specification."""
 
 
 class _Key(NamedTuple):
-    """What identifies the notification of an alert."""
+    """Identifier of an alert's notification."""
 
     cluster: OpenCluster
     kind: AlertKind
@@ -34,7 +34,7 @@ class _Key(NamedTuple):
 
 
 class Notice(Struct, frozen=True):
-    """A notification in plain text. `sound` is a name of the desktop's sound theme, "" for silence."""
+    """A plain-text desktop notification. `sound` is a name from the desktop's sound theme, or "" for silence."""
 
     title: str
     body: str
@@ -43,11 +43,11 @@ class Notice(Struct, frozen=True):
 
 
 class NoServiceError(Exception):
-    """Notifications cannot be shown. The message is a sentence with the reason."""
+    """Raised when desktop notifications cannot be shown. The message explains why."""
 
 
 def title_of(alert: Alert) -> str:
-    """Return the title of an alert, one or two words."""
+    """Return a short title for an alert, such as "Outage"."""
     match alert.kind:
         case "incident":
             return "Outage" if alert.severity is Severity.CRITICAL else "Incident"
@@ -58,7 +58,7 @@ def title_of(alert: Alert) -> str:
 
 
 def level_of(alert: Alert) -> Health:
-    """Return the current severity: healthy if the alert is resolved."""
+    """Map an alert's severity to a health level. Resolved alerts count as healthy."""
     if alert.until_ns is not None:
         return Health.HEALTHY
     return Health.CRITICAL if alert.severity is Severity.CRITICAL else Health.DEGRADED
@@ -79,7 +79,7 @@ def notification_title(alert: Alert, cluster: str) -> str:
 
 
 def notification_body(alert: Alert, style: TimeStyle) -> str:
-    """Return the text of the notification: the reason, the times, and how often it happened."""
+    """Return the notification body: the alert text, start and end times, and occurrence count."""
     text = alert.text if len(alert.text) <= _MAX_TEXT_LENGTH else f"{alert.text[:_MAX_TEXT_LENGTH]}…"
     since = time_text(alert.since_ns, style, digits=3, with_zone=True)
     if alert.until_ns is None:
@@ -100,7 +100,7 @@ def notice_of(alert: Alert, cluster: str, style: TimeStyle, *, has_sound: bool) 
         alert: The active or resolved alert.
         cluster: The name of the cluster, for the title.
         style: The time format.
-        has_sound: The user wants sounds. A resolved alert never makes a sound.
+        has_sound: Whether sounds are enabled. Resolved alerts are always silent.
     """
     level = level_of(alert)
     sound = _SOUNDS.get(level, "") if has_sound else ""
@@ -113,7 +113,7 @@ def notice_of(alert: Alert, cluster: str, style: TimeStyle, *, has_sound: bool) 
 
 
 class NotificationBackend(Protocol):
-    """Shows one notification per key. Each call raises `NoServiceError` if that fails."""
+    """Interface to a notification service that shows one notification per key. Failures raise `NoServiceError`."""
 
     async def connect(self) -> None:
         """Connect to the desktop's notification service. Raises `NoServiceError` if notifications cannot be shown."""
@@ -125,17 +125,17 @@ class NotificationBackend(Protocol):
         """Close the notification that `show` opened with `key`, if any. Raises `NoServiceError` on failure."""
 
     async def close(self) -> None:
-        """Disconnect."""
+        """Disconnect from the notification service."""
 
 
 class DesktopNotifications:
-    """Shows alerts as desktop notifications, after `begin`.
+    """Dispatcher that shows alerts as desktop notifications once `begin` has been called.
 
     Args:
-        alerting: Reports the alerts.
-        fallback: Called with the key and the notification if no service works. Returns False if it has no tray.
-        settings: Supplies the time format, and whether to play sounds.
-        tasks: Runs the calls to the service.
+        alerting: The source of alerts.
+        fallback: Called with the key and notification if no service is available. Returns False if there is no tray.
+        settings: Provides the time format and sound preference.
+        tasks: Task group for service calls.
     """
 
     def __init__(
@@ -146,7 +146,7 @@ class DesktopNotifications:
         tasks: Tasks,
     ) -> None:
         self.problem = ""
-        """Why notifications cannot be shown; "" if they can."""
+        """The reason notifications are unavailable, or "" if they work."""
         self._alerting = alerting
         self._service: NotificationBackend | None = None
         self._fallback = fallback
@@ -158,7 +158,7 @@ class DesktopNotifications:
         """Start showing new alerts, and check in the background whether `service` works. Call it only once.
 
         Args:
-            service: The desktop's notification service; None to use only the constructor's `fallback`.
+            service: The desktop's notification service, or None to use only the constructor's `fallback`.
         """
         self._service = service
         self._alerting.notified.connect(self._notify)
@@ -166,7 +166,7 @@ class DesktopNotifications:
         self._tasks.start(self._connect())
 
     def find(self, key: Any) -> ClusterAlert | None:
-        """Return the alert behind a notification's `key`, as passed to the service or the fallback; None if unknown."""
+        """Return the alert for a notification `key` passed to the service or fallback, or None if it is unknown."""
         return self._shown.get(key)
 
     async def close(self) -> None:
@@ -190,7 +190,7 @@ class DesktopNotifications:
         self._tasks.start(self._show(key, notice_of(alert, cluster, style, has_sound=now.alerts.sound)))
 
     def _withdraw_all(self, opened: OpenCluster) -> None:
-        """Close the notifications of a cluster that was closed."""
+        """Withdraw all notifications for a closed cluster."""
         for key in [key for key in self._shown if key.cluster is opened]:
             del self._shown[key]
             if self._service is not None:

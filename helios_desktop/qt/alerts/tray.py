@@ -1,4 +1,4 @@
-"""An icon in the system tray. Shape and colour show the worst health of all open clusters."""
+"""System tray icon that shows the worst health of all open clusters."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -21,7 +21,7 @@ _MESSAGE_MS: Final = 10_000
 
 
 class Tray(QObject):
-    """The tray icon with the worst health of all clusters, updated once per second.
+    """Tray icon whose shape and colour show the worst cluster health, updated once per second.
 
     It is visible after `set_enabled(True)` if the system has a tray.
 
@@ -31,11 +31,11 @@ class Tray(QObject):
     """
 
     window_requested = Signal()
-    """Bring the window to the front."""
+    """Emitted when the user asks to bring the window to the front."""
     cluster_requested = Signal(object)
-    """Show this `OpenCluster`."""
+    """Emitted with the `OpenCluster` selected in the tray menu."""
     message_clicked = Signal(object)
-    """The user clicked the last notification. Emitted with its key."""
+    """Emitted with the latest notification's key when the user clicks it."""
     quit_requested = Signal()
 
     def __init__(self, opened: Callable[[], Sequence[OpenCluster]], count: Callable[[], int]) -> None:
@@ -83,7 +83,7 @@ class Tray(QObject):
 
         Args:
             key: Emitted with `message_clicked` if the user clicks the notification. Only the latest key is kept.
-            notice: The texts and the urgency. The sound is ignored.
+            notice: The title, body and urgency. The sound is ignored.
 
         Returns:
             False if the icon is hidden, or if the system does not support such notifications.
@@ -101,7 +101,7 @@ class Tray(QObject):
         self.menu.addAction("Show Helios Desktop", self.window_requested.emit)
         self.menu.addSeparator()
         for state in self._states:
-            # An ampersand is no mnemonic here.
+            # Escape ampersands so that Qt does not treat them as mnemonics.
             line = _line(*state).replace("&", "&&")
             self.menu.addAction(line, partial(self.cluster_requested.emit, state[0]))
         self.menu.addSeparator()
@@ -113,12 +113,12 @@ class Tray(QObject):
 
 
 def _line(opened: OpenCluster, level: Health, headline: str) -> str:
-    # Some desktops interpret markup in this tool tip, and others would show an escape.
+    # Replace "<" with a lookalike: some desktops interpret markup here, and others would show an HTML escape literally.
     return f"{LEVEL_GLYPHS[level]} {opened.shown_config.name}: {headline}".replace("<", "\u2039")
 
 
 def level_icon(level: Health) -> QIcon:
-    """Return the symbol of a level on its own background, so that it is visible on any panel."""
+    """Return the tray icon for a health level, with an opaque background so that it is visible on any panel."""
     icon = QIcon()
     for size_px in SIZES_PX:
         icon.addPixmap(_level_pixmap(level, size_px))
