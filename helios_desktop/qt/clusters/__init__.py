@@ -1,1 +1,1 @@
-"""The menu of the open clusters, and the rows of the saved clusters on the start page."""
+"""Cluster switcher menu and the start page's list rows."""

@@ -1,4 +1,4 @@
-"""The open clusters: the menu below the name of the shown cluster, and its actions."""
+"""Drop-down menu and actions for switching between clusters."""
 
 from collections import Counter
 from functools import partial
@@ -22,11 +22,11 @@ from helios_desktop.qt.wording.connection_text import gateways_text, shown_level
 
 WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _MAX_SAVED: Final = 12
-"""The menu lists only this many saved clusters. The start page lists all."""
+"""Maximum number of saved clusters in the menu. The start page lists all of them."""
 
 
 def state_of(opened: OpenCluster) -> tuple[Health, str]:
-    """Return the `shown_level` of an open cluster, and a one-line status for the user, such as "Connecting…"."""
+    """Return an open cluster's displayed health level and a one-line status, such as "Connecting…"."""
     source = opened.monitor
     if source is None:
         if opened.message:
@@ -40,10 +40,10 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
 
 
 class ClusterMenu:
-    """The menu and actions that switch clusters.
+    """Builder for the cluster switcher menu and its actions.
 
     Args:
-        host: Has the open clusters.
+        host: Provides the open clusters.
         navigator: Shows the open cluster that the user picks.
         connect_controller: Opens the saved cluster that the user picks.
 
@@ -59,15 +59,15 @@ class ClusterMenu:
         self._unseen = Counter[OpenCluster]()
 
     def set_saved(self, saved_clusters: tuple[SavedCluster, ...]) -> None:
-        """Offer these saved clusters in the next menu."""
+        """Set the saved clusters to list the next time the menu opens."""
         self.saved = saved_clusters
 
     def set_unseen(self, counts: Counter[OpenCluster]) -> None:
-        """Give the next menu the number of new incidents per cluster."""
+        """Set the per-cluster counts of unseen incidents to show the next time the menu opens."""
         self._unseen = counts
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions *All clusters* and *Manage saved clusters*."""
+        """Return the *All clusters* and *Manage saved clusters* actions."""
         return (
             Action(
                 id="clusters.all",
@@ -90,11 +90,11 @@ class ClusterMenu:
         )
 
     def menu(self, parent: QWidget, commands: Commands, theme: Theme) -> QMenu:
-        """Return a menu of the open and the saved clusters. It is deleted when it closes.
+        """Return a menu of open and saved clusters. It is deleted when it closes.
 
         Args:
             parent: The owner of the menu.
-            commands: Supplies the further entries, such as *All clusters*.
+            commands: Supplies additional entries, such as *All clusters*.
             theme: Supplies the colours of the health symbols.
         """
         menu = QMenu(parent)

@@ -1,4 +1,4 @@
-"""The rows of the start page: saved clusters and recent recordings, with a summary of their files."""
+"""Start page rows for saved clusters and recent recordings, and the functions that load their summaries."""
 
 from pathlib import Path
 from typing import Final
@@ -41,15 +41,15 @@ _SYMBOLS: Final = {Health.HEALTHY: "dot_outline", Health.UNKNOWN: "question"}
 
 
 class LastKnownState(Struct, frozen=True):
-    """The last known state of a cluster, and how much of it is recorded.
+    """A cluster's last known health and the extent of its recorded history.
 
     Attributes:
-        level: The health at `seen_ns`.
-        headline: That health in words.
-        seen_ns: When a server last reported.
-        opened_ns: When the cluster was last opened.
-        first_ns: When the oldest data was received.
-        size_bytes: The size of the journal.
+        level: The health level at `seen_ns`.
+        headline: The health status text at `seen_ns`.
+        seen_ns: Time of the last server report.
+        opened_ns: Time at which the cluster was last opened.
+        first_ns: Time of the oldest data.
+        size_bytes: The journal size.
     """
 
     level: Health
@@ -61,16 +61,16 @@ class LastKnownState(Struct, frozen=True):
 
 
 class RecentRecording(Struct, frozen=True):
-    """A recording or a journal that the start page lists.
+    """A recording or journal listed on the start page.
 
     Attributes:
-        path: The file.
-        used_ns: When a recording was last opened or saved, or the end of a journal.
-        cluster: The name of the cluster; "" until the file was read.
-        first_ns: The time of the oldest data; None until the file was read.
-        last_ns: The time of the newest data; None until the file was read.
-        size_bytes: The size of the file; 0 until it was read.
-        error: Why a journal cannot be read; "" if it can.
+        path: The file path.
+        used_ns: Time at which a recording was last opened or saved, or a journal's end time.
+        cluster: The cluster name, or "" until the file has been read.
+        first_ns: Time of the oldest data, or None until the file has been read.
+        last_ns: Time of the newest data, or None until the file has been read.
+        size_bytes: The file size, or 0 until the file has been read.
+        error: The error message for an unreadable journal, otherwise "".
     """
 
     path: Path
@@ -83,7 +83,7 @@ class RecentRecording(Struct, frozen=True):
 
 
 def read_last_state(journal: Path) -> LastKnownState | None:
-    """Return the summary of a journal; None if there is none, if it is empty, or if it cannot be read."""
+    """Read a cluster's last known state from its journal. Return None if it is missing, empty or unreadable."""
     if not journal.is_file():
         return None
     try:
@@ -111,7 +111,10 @@ def read_last_state(journal: Path) -> LastKnownState | None:
 
 
 def read_histories(folder: Path) -> list[RecentRecording]:
-    """Return an entry for each journal in `folder` that has data or an error, also of unsaved clusters. It blocks."""
+    """Return an entry for each journal in `folder` that has data or an error.
+
+    Includes the journals of unsaved clusters. Performs blocking I/O.
+    """
     return [
         RecentRecording(
             path=history.path,
@@ -128,7 +131,7 @@ def read_histories(folder: Path) -> list[RecentRecording]:
 
 
 def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
-    """Return the recordings that were used recently, the latest first."""
+    """Return the recently used recordings, most recent first."""
     try:
         entries = msgspec.json.decode(str(settings.value(_RECENT, "[]")), type=list[tuple[str, int]])
     except msgspec.DecodeError:
@@ -137,7 +140,7 @@ def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
 
 
 def add_recording(settings: QSettings, path: Path, used_ns: EpochNs) -> None:
-    """Put `path` first among the eight recent recordings that `settings` stores.
+    """Add `path` to the top of the recent recordings list in `settings`, keeping at most eight entries.
 
     `used_ns` is when the file was opened or saved.
     """
@@ -150,7 +153,7 @@ def add_recording(settings: QSettings, path: Path, used_ns: EpochNs) -> None:
 def read_recording(recent: RecentRecording) -> RecentRecording | None:
     """Read the file at `recent.path`, and return a copy of `recent` with its cluster name, time range and size.
 
-    The call blocks. It returns None if the file is missing or unreadable.
+    Performs blocking I/O. Returns None if the file is missing or unreadable.
     """
     try:
         with opened(recent.path) as reader:
@@ -167,16 +170,17 @@ def read_recording(recent: RecentRecording) -> RecentRecording | None:
 
 
 class SavedClusterRow(RowButton):
-    """The row of a saved cluster on the start page.
+    """Start page row for a saved cluster.
 
     Args:
         view: Supplies the theme and the time format.
         saved_cluster: The cluster to show.
-        is_first: The row looks selected while no other row has the focus, since Enter connects to it.
+        is_first: Whether this is the first row, which appears selected while no other row has the focus, since Enter
+            connects to it.
     """
 
     remove_requested = Signal()
-    """The user pressed Delete."""
+    """Emitted when the user presses Delete."""
 
     def __init__(self, view: ViewContext, saved_cluster: SavedCluster, *, is_first: bool) -> None:
         super().__init__()
@@ -186,7 +190,7 @@ class SavedClusterRow(RowButton):
 
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         self.manage = ToolButton("Manage", opens=True)
-        """Opens the same menu as a right click."""
+        """Button that opens the row's context menu."""
         self.manage.setAccessibleName(f"Manage {saved_cluster.name or gateways_text(saved_cluster)}")
         self.manage.clicked.connect(lambda: self.customContextMenuRequested.emit(self.manage.geometry().bottomLeft()))
 
@@ -223,12 +227,12 @@ class SavedClusterRow(RowButton):
     def show_last_state(
         self, last_state: LastKnownState | None, now_ns: EpochNs, *, is_unreadable: bool = False
     ) -> None:
-        """Show the cluster's last known health and the size of its history. Before this call, neither is shown.
+        """Display the cluster's last known health and history size, which are initially blank.
 
         Args:
-            last_state: The result of `read_last_state`; None shows that nothing is recorded.
-            now_ns: The current time, up to which the age of the state is counted.
-            is_unreadable: The cluster has a history, but it cannot be read.
+            last_state: The result of `read_last_state`, or None if nothing is recorded.
+            now_ns: The current time, used to compute the state's age.
+            is_unreadable: Whether the cluster has a journal that cannot be read.
         """
         if is_unreadable:
             self._symbol = "warning"
@@ -248,7 +252,7 @@ class SavedClusterRow(RowButton):
         self._update()
 
     def _update(self) -> None:
-        """Fill the labels, and set the whole row as the text for screen readers."""
+        """Update the labels and the row's accessible name."""
         saved_cluster = self.saved_cluster
         environment = saved_cluster.environment
         lines = (self._place, *self._state_lines, *self._history_lines)
@@ -279,7 +283,7 @@ class SavedClusterRow(RowButton):
         return self._is_first and not any(button.hasFocus() for button in buttons)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Delete removes the cluster. Enter on `manage` is left to the window, which presses that button."""
+        """Request removal on Delete. While `manage` has the focus, propagate keys so that Enter activates it."""
         if self.manage.hasFocus():
             event.ignore()
         elif event.key() == Qt.Key.Key_Delete:
@@ -288,12 +292,12 @@ class SavedClusterRow(RowButton):
             super().keyPressEvent(event)
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
-        """Follow the font size of the window."""
+        """Update the font size for the new window width."""
         self._update()
 
 
 class RecordingRow(RowButton):
-    """The clickable row of a recent recording or journal on the start page.
+    """Clickable start page row for a recent recording or journal.
 
     Args:
         view: Supplies the theme and the time format.
@@ -308,7 +312,7 @@ class RecordingRow(RowButton):
         self._used = day_text(recording.used_ns, now_ns, view.times)
 
         if recording.path.suffix == SUFFIX:
-            # The file name of the recording history says nothing to the user.
+            # A journal's file name is meaningless to the user.
             self._name = recording.cluster
             origin = "History"
         else:
@@ -340,7 +344,7 @@ class RecordingRow(RowButton):
 
 
 def day_text(at_ns: EpochNs, now_ns: EpochNs, times: TimeStyle) -> str:
-    """Return `at_ns` as `today, 03:04` if it is on the day of `now_ns`, otherwise as `18 Dec 16:20`.
+    """Format `at_ns` as `today, 03:04` if it is on the day of `now_ns`, otherwise as `18 Dec 16:20`.
 
     `times` determines the time zone.
     """
