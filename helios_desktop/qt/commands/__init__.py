@@ -1,1 +1,1 @@
-"""The list of commands, and the actions, shortcuts and palette that are made from it."""
+"""User actions, and the menus, shortcuts and command palette built from them."""

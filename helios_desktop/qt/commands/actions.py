@@ -1,6 +1,7 @@
-"""The actions of the user, without Qt. Menus, palette, shortcuts and tool tips are created from them.
+"""Qt-independent action definitions, from which menus, palette entries, shortcuts and tooltips are generated.
 
-Each action is declared once, beside the code that runs it. To add one, add it to the `create_actions` of that part.
+Each action is declared once, next to the code that implements it. To add an action, extend that component's
+`create_actions`.
 """
 
 from collections.abc import Callable
@@ -10,18 +11,18 @@ from enum import Enum, auto
 
 @dataclass(frozen=True)
 class ActionContext:
-    """What the window shows, as far as it decides which actions are available.
+    """Snapshot of the GUI state that determines which actions are available.
 
     Attributes:
-        is_watching: A cluster is shown, live or recorded.
-        is_connected: The shown cluster is monitored.
-        has_history: The shown cluster has a journal, or is a recording.
-        has_live: A cluster is live, shown or behind a recording.
-        in_front: What *Close* closes, such as `the recording`; "" for nothing.
-        is_start_page: The page with the saved clusters is shown.
-        is_demo: The shown cluster is the demo of this program.
-        is_helios: The shown cluster, live or recorded, is a Helios cluster.
-        compares_data: The members of the cluster can compute a hash of their data.
+        is_watching: Whether a live or recorded cluster is displayed.
+        is_connected: Whether the current cluster is being monitored live.
+        has_history: Whether the current cluster has a journal or is a recording.
+        has_live: Whether a live cluster is displayed, or is open behind a recording.
+        in_front: The target of *Close*, such as `the recording`, or "" if there is nothing to close.
+        is_start_page: Whether the start page is displayed.
+        is_demo: Whether the current cluster is the built-in demo.
+        is_helios: Whether the current cluster, live or recorded, is a Helios cluster.
+        compares_data: Whether the cluster's members can hash their data.
     """
 
     is_watching: bool = False
@@ -36,21 +37,21 @@ class ActionContext:
 
 
 Requirement = Callable[[ActionContext], str]
-"""Return why an action is unavailable, as a sentence; "" if it is available."""
+"""Precondition for an action: a callable that returns the reason it is disabled, or "" if it is available."""
 
 
 def always_available(_context: ActionContext) -> str:
-    """Return "", the `Requirement` result of an available action."""
+    """Return "" unconditionally. Used as the default `Requirement`."""
     return ""
 
 
 def needs_data(context: ActionContext) -> str:
-    """Return "" if a cluster or a recording is open, otherwise why the action is unavailable."""
+    """Require an open cluster or recording. Return the disabled reason, or "" if satisfied."""
     return "" if context.is_watching else "No data: open a cluster or a recording first."
 
 
 def needs_connection(context: ActionContext) -> str:
-    """Return "" if a monitored cluster is shown, otherwise why the action is unavailable."""
+    """Require the current cluster to be live. Return the disabled reason, or "" if satisfied."""
     if context.is_connected:
         return ""
     return (
@@ -61,22 +62,22 @@ def needs_connection(context: ActionContext) -> str:
 
 
 def needs_demo(context: ActionContext) -> str:
-    """Return "" if the demo cluster is shown, otherwise why the action is unavailable."""
+    """Require the current cluster to be the demo. Return the disabled reason, or "" if satisfied."""
     return "" if context.is_demo else "Only the demo cluster has faults to inject."
 
 
 def needs_data_hashes(context: ActionContext) -> str:
-    """Return "" if the members of the live cluster can hash their data, otherwise why the action is unavailable."""
+    """Require a live cluster that supports data hashes. Return the disabled reason, or "" if satisfied."""
     return needs_connection(context) or ("" if context.compares_data else "Available only for etcd.")
 
 
 def needs_live_cluster(context: ActionContext) -> str:
-    """Return "" if a cluster is live, even behind a recording, otherwise why the action is unavailable."""
+    """Require a live cluster, possibly behind a recording. Return the disabled reason, or "" if satisfied."""
     return "" if context.has_live else "No cluster is open."
 
 
 def needs_history(context: ActionContext) -> str:
-    """Return "" if the shown cluster has a journal or is a recording, otherwise why the action is unavailable."""
+    """Require a recording or a cluster with a journal. Return the disabled reason, or "" if satisfied."""
     return "" if context.has_history else needs_data(context) or "Nothing is recorded for this cluster."
 
 
@@ -106,22 +107,23 @@ class MenuSection(Enum):
 
 @dataclass(frozen=True)
 class Action:
-    """A command in the menus and in the palette.
+    """A user command available in the menus and the command palette.
 
     Attributes:
         id: A unique name, such as `timeline.find`.
         title: The menu text, with & before its mnemonic, and … at the end if it opens a dialog.
-        run: Performs the action.
-        place: The section in the menus.
-        keys: The shortcuts in Qt's notation, such as `Ctrl+F; /`. Use no plain letter or Space, since users type them
+        run: Callback that performs the action.
+        place: The menu section.
+        keys: Shortcuts in Qt's notation, such as `Ctrl+F; /`. Avoid plain letters and Space, which are easily pressed
             by accident.
-        tip: What the action does, if the title is not enough.
-        needs: Returns why the action is unavailable; "" if it is available.
-        dynamic_title: Returns a title that depends on the context; "" for `title`.
-        is_on: Makes the action checkable, and returns whether it is checked. Called each time the action is shown.
-        synonyms: Other search terms, separated by spaces.
-        is_for_etcd: The menus leave the action out while a Helios cluster is shown. The palette still finds it.
-        is_in_menu: False if a visible control does the same. The action keeps its shortcuts and its palette entry.
+        tip: Optional tooltip text, for when the title is not self-explanatory.
+        needs: Callback that returns the reason the action is disabled, or "" if it is available.
+        dynamic_title: Callback that returns a context-dependent title, or "" to use `title`.
+        is_on: Callback that returns the checked state each time the action is shown. Makes the action checkable.
+        synonyms: Additional search terms, separated by spaces.
+        is_for_etcd: Whether to hide the menu item for Helios clusters. The action remains in the palette.
+        is_in_menu: Whether the action has a menu item. Set to False if a visible control does the same thing; the
+            shortcuts and palette entry are unaffected.
     """
 
     id: str

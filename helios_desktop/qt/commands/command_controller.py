@@ -1,4 +1,4 @@
-"""Creates the menus, the command palette and the list of shortcuts from one list of actions."""
+"""Build the menus, command palette and shortcuts dialog from a single list of actions."""
 
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
@@ -21,16 +21,16 @@ _RECENT: Final = "palette/recent"
 
 
 class CommandController:
-    """Creates and connects menus, command palette and the list of shortcuts.
+    """Controller that owns the menus, command palette and shortcuts dialog.
 
     Args:
-        window: Receives the menus and the shortcuts.
-        settings: Stores the recently used entries of the palette.
-        theme: The initial colours of the palette.
-        actions: The actions of all parts. The actions for the palette and the *Help* menu are added.
-        open_saved: Called with the saved cluster that the user picks in the menu.
-        sources: Supply the entries of the palette besides the actions.
-        query_source: Supplies the palette entries that depend on the typed text.
+        window: The window to which menus and shortcuts are added.
+        settings: Storage for recently used palette entries.
+        theme: The palette's initial theme.
+        actions: The actions of all components. The palette and *Help* menu actions are added automatically.
+        open_saved: Called with the saved cluster that the user selects in the menu.
+        sources: Providers of palette entries other than actions.
+        query_source: Provider of palette entries that depend on the query.
     """
 
     def __init__(
@@ -51,16 +51,16 @@ class CommandController:
         self.menus = Menus(window, self.commands, open_saved)
 
     def add_palette_button(self, button: QAbstractButton) -> None:
-        """Make a button open the palette, and name the shortcut in its tool tip."""
+        """Make `button` open the command palette, and add the shortcut to its tooltip."""
         button.clicked.connect(self.palette.open)
         self.commands.explain(button, PALETTE)
 
     def show_saved_clusters(self, saved_clusters: Sequence[SavedCluster]) -> None:
-        """List these saved clusters in the menu."""
+        """Update the *Saved clusters* submenu."""
         self.menus.show_saved_clusters(saved_clusters)
 
     def set_theme(self, theme: Theme) -> None:
-        """Change the colours of the palette."""
+        """Apply a theme to the command palette."""
         self.palette.set_theme(theme)
 
     def _own_actions(self) -> tuple[Action, ...]:
@@ -100,7 +100,7 @@ class CommandController:
         about_box(self._window).open()
 
     def show_shortcuts(self) -> None:
-        """Show the list of shortcuts."""
+        """Open the keyboard shortcuts dialog."""
         bring_up(ShortcutsDialog(self.commands, self._window))
 
 

@@ -1,4 +1,4 @@
-"""The actions of a window as `QAction`s with their shortcuts, and the menus with them."""
+"""Create `QAction`s, shortcuts and the menu bar from action definitions."""
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -32,7 +32,7 @@ MENUS: Final = {
     "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
     "&Help": (MenuSection.HELP,),
 }
-"""These are the sections of each menu, from top to bottom."""
+"""Sections of each menu, from top to bottom."""
 SUBMENUS: Final = {
     MenuSection.GRAPHS: "&Graphs",
     MenuSection.SUBSCRIPTIONS: "Su&bscriptions",
@@ -46,14 +46,14 @@ _MENU_ROLES: Final = {
     "settings.show": QAction.MenuRole.PreferencesRole,
     "program.quit": QAction.MenuRole.QuitRole,
 }
-"""macOS moves these actions to the application menu. By default, Qt would guess them from their titles."""
+"""Roles of the actions that macOS moves to the application menu. By default, Qt guesses roles from titles."""
 
 
 class Commands(QObject):
-    """Creates a `QAction` for each of `actions`, with shortcuts that work anywhere in `window`.
+    """Registry with a `QAction` for each action, whose shortcuts work anywhere in `window`.
 
     `commands[id]` returns the `QAction`, and iteration yields the `Action` objects. Call `set_context` whenever the
-    window shows something else.
+    displayed page or cluster changes.
     """
 
     def __init__(self, window: QMainWindow, actions: Iterable[Action]) -> None:
@@ -71,7 +71,7 @@ class Commands(QObject):
         return self._qt_actions[name]
 
     def __iter__(self) -> Iterator[Action]:
-        """Iterate over the actions in the order of their declaration."""
+        """Iterate over the actions in declaration order."""
         return iter(self._declared.values())
 
     def set_context(self, context: ActionContext) -> None:
@@ -84,18 +84,18 @@ class Commands(QObject):
         return plain_title(self._title_with_mnemonic(action))
 
     def disabled_reason(self, action: Action) -> str:
-        """Return why the action is unavailable; "" if it is available."""
+        """Return the reason the action is disabled, or "" if it is available."""
         return action.needs(self._context)
 
     def update_checks(self) -> None:
-        """Update the check marks and what is available. Call this before the actions are shown."""
+        """Update the checked and enabled states. Call this before the actions are shown."""
         self._update()
         for action in self._declared.values():
             if action.is_on is not None:
                 self._qt_actions[action.id].setChecked(action.is_on())
 
     def explain(self, widget: QWidget, name: str) -> None:
-        """Keep the widget's tool tip up to date with title, shortcut and availability of the action with ID `name`."""
+        """Keep `widget`'s tooltip in sync with the title, shortcut and availability of the action with ID `name`."""
         self._explained.append((widget, name))
         self._explain(widget, name)
 
@@ -103,7 +103,7 @@ class Commands(QObject):
         qt_action = QAction(self)
         qt_action.setShortcuts(QKeySequence.listFromString(action.keys))
         qt_action.setMenuRole(_MENU_ROLES.get(action.id, QAction.MenuRole.NoRole))
-        qt_action.setAutoRepeat(action.place is not MenuSection.CLOSE)  # a key that is held would close all clusters
+        qt_action.setAutoRepeat(action.place is not MenuSection.CLOSE)  # holding the key would close all clusters
         qt_action.setCheckable(action.is_on is not None)
         qt_action.triggered.connect(partial(self._run, action))
         return qt_action
@@ -136,7 +136,7 @@ class Commands(QObject):
 
 
 def shown_keys(keys: str) -> str:
-    """Return the first shortcut of a list such as `Ctrl+F; /`, in the notation of this system."""
+    """Format the first shortcut of a list such as `Ctrl+F; /` in the platform's native notation."""
     signs = {"Left": "←", "Right": "→", "Up": "↑", "Down": "↓"}
     text = QKeySequence(keys.partition("; ")[0]).toString(QKeySequence.SequenceFormat.NativeText)
     *modifiers, last = text.split("+") if not text.endswith("+") else [text]
@@ -144,7 +144,7 @@ def shown_keys(keys: str) -> str:
 
 
 class Menus:
-    """Fills the menu bar of `window` with `commands`. `open_saved` is called if the user picks a saved cluster."""
+    """Menu bar of `window`, built from `commands`. `open_saved` is called when the user selects a saved cluster."""
 
     def __init__(self, window: QMainWindow, commands: Commands, open_saved: Callable[[SavedCluster], None]) -> None:
         self._commands = commands

@@ -1,4 +1,4 @@
-"""The documentation, which also works without a network, and *About*."""
+"""Offline documentation viewer and *About* dialog."""
 
 import platform
 import re
@@ -20,13 +20,13 @@ from helios_desktop.qt.widgets.painting import SEMIBOLD
 GUIDE: Final = "window.md"
 TUTORIAL: Final = "tutorial.md"
 _GROUP: Final = re.compile(r"^:caption: (.+)\n(?::.*\n)*([^`]*)", re.MULTILINE)
-"""This matches the caption and the entries of a `toctree` in the index, and skips its other options."""
+"""Pattern that captures the caption and entries of a `toctree` in the index, skipping its other options."""
 _HEADING_PX: Final = 28
 _PICTURE_PX: Final = 720
 
 
 def about_box(parent: QWidget) -> QMessageBox:
-    """Return a box with the versions and the licence. It is deleted when it closes."""
+    """Return the *About* message box with version and licence information. It is deleted when closed."""
     box = QMessageBox(
         QMessageBox.Icon.NoIcon, "About Helios Desktop", f"Helios Desktop {program_version()}", parent=parent
     )
@@ -38,11 +38,11 @@ def about_box(parent: QWidget) -> QMessageBox:
 
 
 class DocsDialog(QDialog):
-    """Shows the program's documentation. The dialog is deleted when it closes.
+    """Viewer for the bundled documentation. The dialog is deleted when closed.
 
     Attributes:
-        pages: The list of page titles, in the groups of the index.
-        text: Shows the selected page.
+        pages: The list of page titles, grouped as in the index.
+        text: The browser that displays the selected page.
     """
 
     def __init__(self, parent: QWidget) -> None:
@@ -72,7 +72,7 @@ class DocsDialog(QDialog):
         resize_to_screen(self, 1080, 720)
 
     def show_page(self, name: str) -> None:
-        """Show the page with this path below the docs, such as `TUTORIAL`."""
+        """Show a page, given its path relative to the docs directory, such as `TUTORIAL`."""
         self.pages.setCurrentItem(self._items[_docs_folder() / name])
 
     def _add_group(self, caption: str, paths: list[Path]) -> None:
@@ -93,12 +93,12 @@ class DocsDialog(QDialog):
     def _select_page(self, url: QUrl) -> None:
         item = self._items.get(Path(url.toLocalFile()))
         if item is not None:
-            with QSignalBlocker(self.pages):  # otherwise a link to a section would end at the top of its page
+            with QSignalBlocker(self.pages):  # otherwise a section link would jump to the top of the page
                 self.pages.setCurrentItem(item)
 
 
 def open_docs(window: QWidget) -> DocsDialog:
-    """Open the documentation of `window`, or raise it if it is open, and return it."""
+    """Open the documentation dialog, or raise it if it is already open, and return it."""
     dialog = window.findChild(DocsDialog) or DocsDialog(window)
     bring_up(dialog)
     return dialog
@@ -109,18 +109,18 @@ class _Page(QTextBrowser):
         resource = super().loadResource(kind, name)
         if kind != QTextDocument.ResourceType.ImageResource or resource is None:
             return resource
-        # WORKAROUND(PySide6 6.12): Qt does not fit a picture to the page. Remove it when Qt does that for Markdown.
+        # WORKAROUND(PySide6 6.12): Qt does not fit images to the page. Remove it when Qt does that for Markdown.
         return QImage.fromData(resource).scaledToWidth(_PICTURE_PX, Qt.TransformationMode.SmoothTransformation)
 
 
 def _docs_folder() -> Path:
-    """Return the copy in the wheel, or else the folder of the checkout."""
+    """Return the docs directory bundled in the wheel, falling back to the source checkout."""
     resources = Path(str(files("helios_resources")))
     return resources / "docs" if (resources / "docs").is_dir() else resources.parents[1] / "docs"
 
 
 def _read_index() -> dict[str, list[Path]]:
-    """Return the pages by the caption of their group, in the order of the index."""
+    """Return the page paths grouped by `toctree` caption, in index order."""
     folder = _docs_folder()
     index = (folder / "index.md").read_text("utf-8")
     groups = {}

@@ -1,4 +1,4 @@
-"""The command palette: finds actions, nodes, clusters and notes by a few letters."""
+"""Command palette widget, with fuzzy search for actions, nodes, clusters and notes."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -39,13 +39,13 @@ from helios_desktop.qt.widgets.painting import (
 _MAX_ROWS: Final = 14
 _PAGE: Final = 10
 _FIRST_ENTRY_ROW: Final = 1
-"""Above the first entry is the name of its group."""
+"""Row index of the first entry. Row 0 is its group heading."""
 _MAX_RECENT: Final = 30
 _STAYS_OPEN: Final = frozenset({Qt.FocusReason.ActiveWindowFocusReason, Qt.FocusReason.PopupFocusReason})
 
 
 class PaletteModel(QAbstractListModel):
-    """The entries that match the query, below the names of their groups. The group with the best match is first.
+    """List model of matching palette entries under group headings. The group with the best match comes first.
 
     Within a group, the best match is first, and unavailable entries are last.
     """
@@ -53,13 +53,13 @@ class PaletteModel(QAbstractListModel):
     def __init__(self) -> None:
         super().__init__()
         self.words: tuple[str, ...] = ()
-        """The typed text in lower case."""
+        """The normalized words of the query."""
         self._rows: list[str | PaletteEntry] = []
         self._letters: dict[int, frozenset[int]] = {}
         self.show((), ())
 
     def show(self, entries: Sequence[PaletteEntry], recent: Sequence[str]) -> None:
-        """Replace the entries. `recent` has the ids of the recently used ones, latest first."""
+        """Replace the entries. `recent` lists the IDs of recently used entries, most recent first."""
         self._entries = entries
         self._titles = Titles(
             [(entry.title, f"{entry.group} {entry.label} {entry.detail} {entry.synonyms}") for entry in entries]
@@ -75,7 +75,7 @@ class PaletteModel(QAbstractListModel):
         self.beginResetModel()
         self.words = tuple(normalize(query).split())
         matches = self._titles.find(query, self._recent)
-        # The sort is stable, so both parts keep their ranking.
+        # The sort is stable, so enabled and disabled entries each keep their ranking.
         matches.sort(key=lambda match: bool(self._entries[match.title_index].disabled_reason))
 
         groups: dict[str, list[tuple[PaletteEntry, frozenset[int]]]] = {}
@@ -100,7 +100,7 @@ class PaletteModel(QAbstractListModel):
         return len(self._letters)
 
     def entry(self, row: int) -> PaletteEntry | None:
-        """The entry of a row; None for the name of a group, and if there is no such row."""
+        """Return the entry at `row`, or None for a group heading or an out-of-range row."""
         if not 0 <= row < len(self._rows):
             return None
         content = self._rows[row]
@@ -115,13 +115,13 @@ class PaletteModel(QAbstractListModel):
         return 0 if parent.isValid() else len(self._rows)
 
     def flags(self, index: Index) -> Qt.ItemFlag:
-        """Return enabled and selectable for every entry, even an unavailable entry; no flags for a group heading."""
+        """Return the item flags. All entries are selectable, even unavailable ones, but group headings are not."""
         if self.entry(index.row()) is None:
             return Qt.ItemFlag.NoItemFlags
         return Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
-        """Return a row's title or group name, or an entry's text for screen readers; None for other roles."""
+        """Return a row's display text or accessible text, or None for other roles."""
         if not index.isValid():
             return None
         entry = self.entry(index.row())
@@ -137,7 +137,7 @@ class PaletteModel(QAbstractListModel):
 
 
 class PaletteDelegate(QStyledItemDelegate):
-    """Draws the rows of a `PaletteModel`: the letters that were typed are bold."""
+    """Item delegate that draws `PaletteModel` rows with the matched letters in bold."""
 
     def __init__(self, model: PaletteModel, theme: Theme) -> None:
         super().__init__()
@@ -149,7 +149,7 @@ class PaletteDelegate(QStyledItemDelegate):
         return QSize(0, 2 * option.fontMetrics.height())
 
     def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
-        """Draw a cell."""
+        """Draw a group heading or an entry."""
         theme = self.theme
         entry = self._model.entry(index.row())
         room = QRectF(option.rect)
@@ -196,7 +196,7 @@ class PaletteDelegate(QStyledItemDelegate):
 def _draw_marked(
     painter: QPainter, left: float, middle: float, text: str, bold: frozenset[int], colour: QColor, right: float
 ) -> float:
-    """Write a line with some bold letters until `right`. Return where it ends."""
+    """Draw `text` with the characters at the `bold` indices in bold, stopping at `right`. Return the end x position."""
     begin = 0
     for end in range(1, len(text) + 1):
         if end == len(text) or (end in bold) is not (begin in bold):
@@ -209,7 +209,7 @@ def _draw_marked(
 
 
 def _beginnings(text: str, words: Sequence[str]) -> frozenset[int]:
-    """Return the positions of the letters where a word of the text begins with one that was typed."""
+    """Return the character positions in `text` where any of `words` matches the start of a word."""
     normalized_text = normalize(text)
     positions: set[int] = set()
     for word in words:
@@ -294,7 +294,7 @@ class Palette(QFrame):
         entry.run()
 
     def _leave(self) -> None:
-        """Return the focus to the window, which closes the palette."""
+        """Close the palette and restore the previous focus."""
         widget = self._previous_focus
         if widget is not None and isValid(widget) and widget.isVisible():
             widget.setFocus(Qt.FocusReason.OtherFocusReason)
@@ -311,7 +311,7 @@ class Palette(QFrame):
         self._select(_FIRST_ENTRY_ROW)
 
     def _select(self, row: int, step: int = 1) -> None:
-        """Select this row, or the next one in the direction of `step` that is an entry."""
+        """Select `row`, skipping group headings in the direction of `step`."""
         count = self.model.rowCount()
         row = min(max(row, 0), count - 1)
         while 0 <= row < count and self.model.entry(row) is None:
@@ -331,7 +331,7 @@ class Palette(QFrame):
     # Input
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Handle the keys that the field does not use."""
+        """Handle the navigation, Enter and Escape keys that the search field does not consume."""
         row = self.list.currentIndex().row()
         last = self.model.rowCount() - 1
         match event.key():
@@ -360,7 +360,7 @@ class Palette(QFrame):
         return True
 
     def eventFilter(self, watched: QObject, event: QEvent) -> bool:
-        """Stay in the middle of the window, and close when the focus goes elsewhere."""
+        """Keep the palette centred when the window is resized, and close it on focus loss or Ctrl+W."""
         if watched is self.field:
             if isinstance(event, QFocusEvent) and event.lostFocus() and event.reason() not in _STAYS_OPEN:
                 self._close()

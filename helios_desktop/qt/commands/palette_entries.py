@@ -1,4 +1,4 @@
-"""What the command palette offers, and how it finds entries by what the user types."""
+"""Command palette entries and fuzzy matching."""
 
 import re
 import unicodedata
@@ -29,17 +29,17 @@ from helios_desktop.qt.wording.event_text import incident_symbol
 from helios_protocol.timestamps import NS, EpochNs
 
 _MAX_LETTERS: Final = 100
-"""This is the maximum length of a query. The rest is ignored."""
+"""Maximum query length. Longer queries are truncated."""
 _DAY_NS: Final = 86_400 * NS
 _MAX_INCIDENTS: Final = 50
 _NODE_SYNONYMS: Final = "peers members uptime snapshots"
-"""A node is also found by these words for what its details show."""
+"""Extra search terms for nodes, based on the contents of the node details page."""
 PALETTE: Final = "palette.open"
-"""This is the id of the action that opens the palette."""
+"""ID of the action that opens the palette."""
 
 
 class Match(NamedTuple):
-    """The index of a matching title, and the positions of the letters in it that were typed."""
+    """A search result: the title's index and the positions of its matched letters."""
 
     title_index: int
     letters: frozenset[int]
@@ -49,7 +49,7 @@ class Titles:
     """A searchable list of titles.
 
     Args:
-        titles: Pairs of a title and its keywords: other words that find it, such as its group and synonyms.
+        titles: Pairs of a title and its keywords: additional search terms such as its group and synonyms.
     """
 
     def __init__(self, titles: Sequence[tuple[str, str]]) -> None:
@@ -58,12 +58,12 @@ class Titles:
     def find(self, query: str, recent: Mapping[int, int] | None = None) -> list[Match]:
         """Return the titles that match every word of the query, best first.
 
-        A word matches if a word of the title begins with it. It ranks lower if only a keyword does, and last if its
-        letters occur in the title in the same order, from the beginning of a word on: `btl` finds "Back to live".
+        Prefix matches on a title word rank highest, followed by prefix matches on a keyword. Subsequence matches
+        that start at a word boundary rank last: `btl` finds "Back to live".
 
         Args:
             query: The typed text. Case and accents are ignored, and "" matches all titles.
-            recent: Maps the index of a title to how recently it was used, 0 for the latest. It only breaks ties.
+            recent: Maps title indices to recency ranks, with 0 as the most recent. Used only to break ties.
         """
         recent = recent or {}
         text = normalize(query[:_MAX_LETTERS]).strip()
@@ -93,7 +93,7 @@ class Titles:
 
 
 def normalize(text: str) -> str:
-    """Return the text in lower case and without accents. Each character stays at its position."""
+    """Lowercase `text` and strip its accents, preserving character positions."""
     if text.isascii():
         return text.lower()
     return "".join(unicodedata.normalize("NFD", character.lower())[0] for character in text)
@@ -107,27 +107,30 @@ def _beginning(word: str) -> re.Pattern[str]:
 
 
 def _letters_in_order(word: str) -> re.Pattern[str]:
-    """Skip to the next occurrence of each letter, so that no title can make the search backtrack."""
+    """Compile a pattern that matches `word` as a subsequence.
+
+    The pattern skips to the next occurrence of each letter, so no title can cause excessive backtracking.
+    """
     first, *others = map(re.escape, word)
     return re.compile(WORD_START + f"({first})" + "".join(f"[^{letter}]*({letter})" for letter in others))
 
 
 @dataclass(frozen=True)
 class PaletteEntry:
-    """One line of the palette.
+    """An item in the command palette.
 
     Attributes:
-        id: A name such as `node.node3`. Never change it, because the list of recently used entries is stored.
-        title: The text of the line.
-        group: The heading above the line, which is searched too.
-        run: Called after the palette has closed and returned the focus.
-        detail: Distinguishes entries with the same title.
-        keys: The shortcut, as shown; "" for none.
-        disabled_reason: Why the entry is unavailable; "" if it is available.
-        is_on: A check mark replaces the symbol.
-        synonyms: Other search terms, which are shown only if they match.
+        id: A name such as `node.node3`. Must be stable, because recently used IDs are persisted.
+        title: The display text.
+        group: The group heading, which is also searched.
+        run: Called after the palette has closed and restored the focus.
+        detail: Secondary text that distinguishes entries with the same title.
+        keys: The formatted shortcut, or "".
+        disabled_reason: The reason the entry is disabled, or "" if it is available.
+        is_on: Whether to show a check mark instead of the symbol.
+        synonyms: Additional search terms, shown only if they match.
         symbol: A name from `icons.SHAPES`.
-        label: The environment of a cluster; "" for none.
+        label: A cluster's environment label, or "".
     """
 
     id: str
@@ -144,15 +147,15 @@ class PaletteEntry:
 
 
 Source = Callable[[], Iterable[PaletteEntry]]
-"""Returns entries each time the palette opens. It must be fast, and not read files."""
+"""Entry provider, called each time the palette opens. It must be fast and must not read files."""
 QuerySource = Callable[[str], Iterable[PaletteEntry]]
-"""Returns entries built from the typed text, such as a time to go to."""
+"""Provider of entries derived from the query, such as a time to jump to."""
 
 
 def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
     """Yield an entry per action, except the one that opens the palette.
 
-    They are in the order of the menus, but the File menu comes just before Help, so that an accidental Enter does
+    Entries are in menu order, but the File menu comes just before Help, so that an accidental Enter does
     not open a recording.
     """
     commands.update_checks()
@@ -179,10 +182,10 @@ def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
 def node_entries(
     source: ClusterSource | None, go_to: Callable[[str], None], show_only: Callable[[str], None]
 ) -> Iterator[PaletteEntry]:
-    """Yield two palette entries per node.
+    """Yield two palette entries per node: one opens its details, and the other filters the timeline.
 
     Args:
-        source: The shown cluster; None yields nothing.
+        source: The current cluster. If None, nothing is yielded.
         go_to: Called with a node ID to open the node's details.
         show_only: Called with a node ID to filter the timeline by that node.
     """
@@ -263,7 +266,7 @@ def time_entries(
 
     Args:
         query: The typed text. A time without a date means its most recent occurrence.
-        data_ns: The start and the end of all data.
+        data_ns: The time range of the available data.
         go_to: Called with the time.
         style: Determines the time zone.
     """
@@ -298,7 +301,7 @@ def incident_entries(
     """Yield a palette entry for each of the latest 50 incidents, newest first.
 
     Args:
-        incidents: In any order.
+        incidents: The incidents, in any order.
         show: Called with the incident that the user picks.
         shorten: Shortens the names of members in a title.
         style: The time format.
@@ -306,7 +309,7 @@ def incident_entries(
     for incident in sorted(incidents, key=lambda incident: -incident.since_ns)[:_MAX_INCIDENTS]:
         yield PaletteEntry(
             f"incident.{incident.subject}.{incident.opened_ns}",
-            # In the past tense, because its end may be missing from the recording. The panel says whether it lasts.
+            # Use the past tense: the incident's end may not have been recorded. The panel shows whether it is ongoing.
             shorten(incident_row(incident, incident.since_ns).what.removesuffix(".")),
             "Incidents",
             partial(show, incident),
@@ -316,10 +319,10 @@ def incident_entries(
 
 
 def note_entries(notes: Iterable[Note], go_to: Callable[[Note], None], style: TimeStyle) -> Iterator[PaletteEntry]:
-    """Yield an entry per note, newest first. Its title is the first line of the text.
+    """Yield a palette entry per note, newest first, titled with the note's first line.
 
     Args:
-        notes: In any order.
+        notes: The notes, in any order.
         go_to: Called with the note that the user picks.
         style: The time format.
     """

@@ -1,4 +1,4 @@
-"""All keyboard shortcuts in one dialog."""
+"""Dialog that lists all keyboard shortcuts."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -24,11 +24,11 @@ _WITHOUT_MENU: Final = {
     ),
     "Timeline": (("Step through the rows", "Up; Down"), ("Expand or collapse a group", "Right; Left")),
 }
-"""The panel that has the focus handles these keys."""
+"""Shortcuts that have no menu item and are handled by the focused panel."""
 
 
 class ShortcutsDialog(ModalDialog):
-    """Lists the actions that have keys, by menu. It is deleted when it closes, since titles depend on the context."""
+    """Dialog that lists shortcuts by menu. It is deleted when closed, since action titles depend on the context."""
 
     def __init__(self, commands: Commands, parent: QWidget) -> None:
         super().__init__("Keyboard shortcuts", parent, MEDIUM)
@@ -52,7 +52,7 @@ def _shortcuts_of(menu: str, commands: Commands) -> list[tuple[str, str]]:
 
 
 def _group(heading: str, shortcuts: Iterable[tuple[str, str]]) -> QGridLayout:
-    """Return a heading, and below it one row per title with all its keys."""
+    """Return a layout with a heading and one row per (title, keys) pair."""
     rows = QGridLayout()
     rows.setSpacing(GAP // 2)
     rows.addWidget(make_label(heading, kind="heading"), 0, 0)
