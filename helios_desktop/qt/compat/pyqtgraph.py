@@ -19,9 +19,9 @@ class GraphicsLayoutWidget(pg.GraphicsLayoutWidget):
         self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Pass on only the left button."""
+        """Forward only left-button presses to pyqtgraph."""
         # WORKAROUND(pyqtgraph 0.14): the scene would wait for the release of the right button, which a context menu
-        # takes. Remove it when pyqtgraph copes with a missing release.
+        # consumes. Remove it when pyqtgraph copes with a missing release.
         if event.button() is Qt.MouseButton.LeftButton:
             super().mousePressEvent(event)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
 

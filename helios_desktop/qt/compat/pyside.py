@@ -41,7 +41,7 @@ def gc_in_this_thread() -> Iterator[None]:
 
 
 class GcScheduler:
-    """Runs Python's garbage collection from a Qt timer in the current thread, from construction until `stop`.
+    """Scheduler that runs garbage collection from a Qt timer in the current thread until `stop` is called.
 
     Call `gc.disable()` first, so that no other thread collects Qt objects.
     """

@@ -21,17 +21,18 @@ from PySide6.QtCore import (
 
 
 def process_events_until(app: QCoreApplication, is_done: Callable[[], bool]) -> None:
-    """Keep processing events although Qt is quitting."""
+    """Process Qt events until `is_done` returns True, even if Qt is quitting."""
     while not is_done():
-        qInstallMessageHandler(lambda *_message: None)  # without a display, Qt would repeat its message at each step
+        qInstallMessageHandler(lambda *_message: None)  # without a display, Qt would log on every iteration
         app.eventDispatcher().processEvents(QEventLoop.ProcessEventsFlag.WaitForMoreEvents)
 
 
 # WORKAROUND(qasync 0.28): its loop ends with Qt's, even if tasks still run. Remove this when qasync lets them finish.
 class _Application:
-    """The part of the application that qasync uses.
+    """Proxy for the `QCoreApplication` methods that qasync uses.
 
-    If the X server exits, Qt stops its event loop. This one continues, so that `main` can still finish its files.
+    Qt stops its event loop if the X server exits. This proxy keeps processing events so that `main` can finish writing
+    its files.
     """
 
     def __init__(self, app: QCoreApplication) -> None:
@@ -39,14 +40,14 @@ class _Application:
         self._is_stopped = False
 
     def exec(self) -> int:
-        """Process events until `exit`."""
+        """Process events until `exit` is called."""
         self._is_stopped = False
         code = self._app.exec()
         process_events_until(self._app, lambda: self._is_stopped)
         return code
 
     def exit(self) -> None:
-        """Let `exec` return."""
+        """Stop the event loop so that `exec` returns."""
         self._is_stopped = True
         self._app.exit()
 
@@ -56,7 +57,7 @@ class _Application:
 
 
 class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
-    """qasync's loop, with one QTimer for all callbacks that are ready, and with support for newer Pythons."""
+    """qasync event loop that uses a single QTimer for all ready callbacks and supports newer Python versions."""
 
     def __init__(self, app: QCoreApplication) -> None:
         self._ready: deque[asyncio.Handle] = deque()
@@ -65,12 +66,12 @@ class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no typ
         super().__init__(_Application(app))
 
     def run_forever(self) -> object:
-        """Run until `stop`, beginning with the callbacks that have waited."""
+        """Run the loop until `stop` is called, starting with any pending callbacks."""
         self._ready_timer.start(0)
         return super().run_forever()
 
     def close(self) -> None:
-        """Run no more callbacks."""
+        """Stop running callbacks and close the loop."""
         self._ready_timer.stop()
         super().close()
 
@@ -78,7 +79,7 @@ class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no typ
     # Remove this queue when qasync has one.
 
     def call_soon(self, callback: Callable[..., object], *args: Any, context: Context | None = None) -> asyncio.Handle:
-        """Run the callback in the next iteration of the loop."""
+        """Schedule the callback for the next loop iteration."""
         handle = asyncio.Handle(callback, args, self, context)
         self._ready.append(handle)
         if not self._ready_timer.isActive():
@@ -86,14 +87,14 @@ class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no typ
         return handle
 
     def _run_ready(self) -> None:
-        """Run the ready callbacks. Those that they schedule run in the next iteration, after Qt's events."""
-        # Qt can process events while this loop does not run. Since Python 3.14, a task that is resumed then is lost.
-        # So is one that is resumed while another task lets Qt process events.
+        """Run the ready callbacks. Newly scheduled callbacks wait for the next iteration, after Qt's events."""
+        # Qt may process events while this loop is stopped, or from within a running task. Since Python 3.14, a task
+        # resumed in either case is lost.
         if not self.is_running() or asyncio.current_task(self) is not None:
             return
 
         remaining = len(self._ready)
-        while remaining and self._ready:  # a callback can run Qt's loop, which then runs the others
+        while remaining and self._ready:  # a callback may re-enter Qt's loop and drain the queue
             remaining -= 1
             handle = self._ready.popleft()
             if not handle.cancelled():
@@ -104,7 +105,7 @@ class QtEventLoop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no typ
     def call_later(
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
-        """Schedule the callback. `call_at` uses this too."""
+        """Schedule the callback to run after `delay` seconds. Also used by `call_at`."""
         # WORKAROUND(qasync 0.28): it rounds the delay down, and calls `asyncio.iscoroutinefunction`, which is
         # deprecated since Python 3.14. Remove this method when it does neither.
         # Qt counts whole milliseconds, and a callback must not run before its deadline.
