@@ -1,1 +1,1 @@
-"""Notes, and opening and saving recordings and reports."""
+"""Controllers and dialogs for recordings, incident reports and notes."""

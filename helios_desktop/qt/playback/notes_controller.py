@@ -1,4 +1,4 @@
-"""Notes: asks for the text, and saves them in the journal or in the shown recording."""
+"""Add, edit and remove user notes in the current journal or recording."""
 
 import asyncio
 import time
@@ -36,10 +36,10 @@ _NOT_RECORDED: Final = "Notes need a recording, and nothing is recorded for this
 
 
 class _Text(QPlainTextEdit):
-    """Enter accepts the dialog, Shift+Enter starts a new line, and Tab goes to the buttons."""
+    """Note editor in which Enter accepts the dialog, Shift+Enter inserts a newline, and Tab moves the focus."""
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Leave Enter to the dialog."""
+        """Propagate Enter to the dialog unless Shift is held."""
         is_enter = event.key() in {Qt.Key.Key_Return, Qt.Key.Key_Enter}
         if is_enter and not event.modifiers() & Qt.KeyboardModifier.ShiftModifier:
             event.ignore()
@@ -48,14 +48,14 @@ class _Text(QPlainTextEdit):
 
 
 class NoteDialog(ModalDialog):
-    """Asks for a note's text. Open it with `show_dialog`; if it is accepted, read `text`, which can be "".
+    """Dialog for entering a note. Open it with `show_dialog`; if it is accepted, read `text`, which may be empty.
 
     Args:
-        parent: The window or dialog below this dialog.
-        title: The text of the title bar.
-        on: What the note refers to; see `instant_about`.
-        text: The initial note.
-        problem: Why the previous attempt to save failed; "" at first.
+        parent: The parent window or dialog.
+        title: The dialog title.
+        on: A description of the note's subject; see `instant_about`.
+        text: The initial note text.
+        problem: The error from the previous save attempt, if any.
     """
 
     def __init__(self, parent: QWidget, *, title: str, on: str, text: str = "", problem: str = "") -> None:
@@ -88,12 +88,12 @@ class NoteDialog(ModalDialog):
 
 
 def instant_about(at_ns: EpochNs, until_ns: EpochNs | None, summary: str, style: TimeStyle) -> str:
-    """Return what a new note refers to, as a line for its dialog.
+    """Describe the time, range or event that a new note refers to, for display in the note dialog.
 
     Args:
         at_ns: The time of the note, or the start of its range.
-        until_ns: The end of the range; None for a single time.
-        summary: The summary of the annotated event; "" for none. With an event, `until_ns` is ignored.
+        until_ns: The end of the range, or None for a single time.
+        summary: The summary of the annotated event, or "". If given, `until_ns` is ignored.
         style: The time format.
     """
     at = date_time_text(at_ns, style, with_zone=True)
@@ -106,25 +106,25 @@ def instant_about(at_ns: EpochNs, until_ns: EpochNs | None, summary: str, style:
 
 _POLL_INTERVAL_S: Final = 0.1
 _MAX_POLLS: Final = 30
-"""The journal of a live cluster saves a note within a quarter of a second, unless the disk is slow."""
+"""Maximum number of polls for a saved note. A live journal writes notes within 0.25 s unless the disk is slow."""
 
 
 class _LoadedNotes(NamedTuple):
-    """The notes of a file, and the summaries of the events that they are on, by number."""
+    """Notes read from a file, with the summaries of the annotated events keyed by event number."""
 
     notes: Sequence[Note]
     summaries: dict[int, str]
 
 
 class NotesController:
-    """Adds, changes and deletes notes.
+    """Controller for adding, editing and removing notes.
 
     Args:
         window: The parent of the dialogs.
-        tasks: Runs the dialogs and the work on files.
-        view: Supplies the journal or recording that has the notes.
+        tasks: Task group for dialogs and file I/O.
+        view: Supplies the journal or recording that contains the notes.
         show_error: Shows an error message to the user.
-        go: Called with a note that the user wants to see.
+        go: Called with the note to navigate to.
     """
 
     def __init__(
@@ -161,11 +161,11 @@ class NotesController:
             self._tasks.start(self._load(self._path))
 
     def add_note(self, event: int | None, span: tuple[EpochNs, EpochNs | None] | None) -> None:
-        """Ask for the text and save a note, in a task. Do nothing while another note is being asked for.
+        """Prompt for a note and save it in the background. Ignored while another note prompt is open.
 
         Args:
-            event: The number of the event to mark. If it is None or was deleted, `span` is marked.
-            span: Start and end, without an end for a single time. None for the source's current time.
+            event: The number of the event to annotate. If it is None or the event was deleted, `span` is used instead.
+            span: A (start, end) tuple, where end is None for a single time. If None, the source's current time is used.
         """
         self._start(partial(self._add_note, event, span))
 
@@ -247,7 +247,7 @@ class NotesController:
             self._show_error(f"Note not saved yet: cannot write {path}. Helios Desktop will try again.")
 
     async def _ask(self, title: str, on: str, text: str, save: Callable[[str], Awaitable[None]]) -> None:
-        """Ask for the text until it is saved or the user cancels, so that a failed write does not lose it."""
+        """Prompt for the note text and save it. If saving fails, reopen the dialog so that the text is not lost."""
         problem = ""
         while (answer := await self._show_dialog(title, on, text, problem)) is not None:
             try:
@@ -270,7 +270,7 @@ class NotesController:
             self._asking = None  # the next dialog may open while this note is written
 
     def _monitor_of(self, path: Path) -> Monitor | None:
-        """Return the monitor that writes this file. Only it may add notes."""
+        """Return the live monitor that writes to `path`, if any. Notes for that file must go through the monitor."""
         live = self._view.live
         return live if live is not None and live.recording_path == path else None
 
@@ -304,7 +304,7 @@ class NotesController:
 
 
 def _read_notes(path: Path) -> _LoadedNotes:
-    """Raises `RecordingError`."""
+    """Read all notes and the summaries of their events. Raises `RecordingError` if the file is unreadable."""
     try:
         with JournalReader(path) as reader:
             notes = reader.notes()
@@ -315,7 +315,7 @@ def _read_notes(path: Path) -> _LoadedNotes:
 
 
 def _read_summaries(path: Path, numbers: Sequence[int]) -> dict[int, tuple[int, str]]:
-    """Raises `RecordingError`."""
+    """Read the time and summary of each event in `numbers`. Raises `RecordingError` if the file is unreadable."""
     try:
         with JournalReader(path) as reader:
             return {number: (row.at_ns, row.summary) for number, row in reader.rows(numbers).items()}

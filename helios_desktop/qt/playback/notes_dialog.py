@@ -1,4 +1,4 @@
-"""The list of notes, in which the user can open, edit and remove them."""
+"""Dialog for browsing, editing and removing notes."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
@@ -18,7 +18,7 @@ _HEIGHT_PX: Final = 480
 
 
 class NotesModel(QStandardItemModel):
-    """The notes, ordered by time."""
+    """Table model of notes, ordered by time."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -54,14 +54,14 @@ class NotesModel(QStandardItemModel):
 
 
 class NotesDialog(Dialog):
-    """Lists the notes given to `show_notes`. Its signals ask the owner to go to, edit or remove a note."""
+    """Dialog that lists notes and emits signals when the user opens, edits or removes a note."""
 
     chosen = Signal(object)
-    """Enter or a double click: the `Note` to go to."""
+    """Emitted with the `Note` to navigate to, on Enter or a double click."""
     edit_requested = Signal(object)
-    """The user wants to edit this `Note`."""
+    """Emitted with the `Note` to edit."""
     remove_requested = Signal(object)
-    """The user wants to remove this `Note`."""
+    """Emitted with the `Note` to remove."""
 
     def __init__(self, parent: QWidget | None = None) -> None:
         super().__init__("Notes", parent, height=_HEIGHT_PX)
@@ -76,12 +76,12 @@ class NotesDialog(Dialog):
         self._build()
 
     def set_time_style(self, style: TimeStyle) -> None:
-        """Use this format for times."""
+        """Set the time format and redisplay the notes."""
         self._style = style
         self.show_notes(self.model.rows, self.summaries)
 
     def show_notes(self, notes: Sequence[Note], summaries: dict[int, str]) -> None:
-        """Show these notes, and keep the selection. `summaries` maps the numbers of their events to one line each."""
+        """Display `notes`, preserving the selection. `summaries` maps event numbers to one-line summaries."""
         self.summaries = summaries
         before = self._selected()
         self.model.show(notes, summaries, self._style)
@@ -131,7 +131,7 @@ class NotesDialog(Dialog):
 
 
 def note_about(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:
-    """Return what a note refers to: the summary of its event, length and end of its range, or `this time`.
+    """Describe a note's subject: its event's summary, its range's length and end, or `this time`.
 
     Args:
         note: The note.

@@ -1,4 +1,4 @@
-"""Adds notes, and opens and saves recordings."""
+"""Actions for opening and saving recordings, exporting incident reports and adding notes."""
 
 from collections.abc import Callable
 from functools import partial
@@ -40,13 +40,13 @@ _FILTERS: Final = (
 
 
 class PlaybackController:
-    """The actions for recordings and notes.
+    """Controller for the recording, report and note actions.
 
     Args:
         host: Opens the files.
         window: The parent of the dialogs.
-        tasks: Runs the dialogs and the work on files.
-        view: Supplies the shown cluster and incident.
+        tasks: Task group for dialogs and file I/O.
+        view: Supplies the current cluster and incident.
         graphs: Supplies the selected and the visible time range.
         show_error: Shows an error message to the user.
         saved: Called with the path of each recording that the user saved.
@@ -123,13 +123,13 @@ class PlaybackController:
         )
 
     def go_to_note(self, note: Note) -> None:
-        """Select the time of a note."""
+        """Jump to a note's time."""
         self._graphs.pin_at(note.at_ns)
 
     def open(self, path: Path | None = None) -> None:
-        """Open and show a recording in a task. Without `path`, ask the user for a file.
+        """Open and display a recording in the background. If `path` is omitted, prompt for a file.
 
-        The call returns at once, and is ignored while an earlier call is still in progress.
+        The call returns immediately and is ignored while an earlier call is still in progress.
         """
         if not self._is_opening:
             self._is_opening = True
@@ -186,7 +186,7 @@ class PlaybackController:
             return
 
         description = view.description
-        # An opened recording is already limited to what matters.
+        # Only for live clusters: a recording is already trimmed to the period of interest.
         if description is None and kind is REPORT and view.live is not None:
             description = self._last_incident()
         choices = time_span_options(

@@ -1,4 +1,4 @@
-"""Saves a part of the recording as a file, or as an incident report."""
+"""Dialog for saving a time range as a recording or an incident report."""
 
 import time
 from collections.abc import Callable
@@ -39,9 +39,9 @@ class TimeSpanOption:
 
     Attributes:
         text: The label of the radio button.
-        span: Start (inclusive) and end (exclusive); None for everything.
-        detail: Shown fainter after the label.
-        is_default: The option is selected initially.
+        span: Start (inclusive) and end (exclusive), or None for everything.
+        detail: Dimmed text shown after the label.
+        is_default: Whether the option is selected initially.
     """
 
     text: str
@@ -52,11 +52,11 @@ class TimeSpanOption:
 
 @dataclass(frozen=True)
 class FileKind:
-    """What a `SaveDialog` writes.
+    """Type of file that a `SaveDialog` writes.
 
     Attributes:
         title: The title of the dialog.
-        explanation: Sentences about the contents of the file.
+        explanation: A description of the file's contents.
         suffix: The file extension, with its dot.
     """
 
@@ -77,19 +77,19 @@ REPORT: Final = FileKind(
 )
 
 WriteSpan = Callable[[RangeNs | None, Path, Progress], str]
-"""Writes the file for a time range, like a `Write`."""
+"""Variant of `Write` that takes a time range as its first argument."""
 
 
 class SaveDialog(BaseSaveDialog):
-    """Asks for a time range of a recording and a file name, and writes the file.
+    """Dialog that prompts for a time range and file name, then writes the file.
 
     Args:
-        kind: The texts of the dialog.
-        choices: The time ranges, of which one must be the default.
-        path: The suggested file.
-        write: Writes the chosen range, and returns the sentence to show.
-        tasks: Runs the writing.
-        parent: A widget of the window that the dialog belongs to.
+        kind: The file type, which provides the title and explanation.
+        choices: The available time ranges. One must be the default.
+        path: The suggested output path.
+        write: Writes the selected range and returns a confirmation message.
+        tasks: Task group for the write.
+        parent: The parent widget.
     """
 
     def __init__(
@@ -140,24 +140,24 @@ def time_span_options(
     """Return the time ranges to offer for saving. Exactly one is the default.
 
     Args:
-        end_ns: Where *Last 5 minutes* and *Last 30 minutes* end.
+        end_ns: The end time of *Last 5 minutes* and *Last 30 minutes*.
         selected: Start and end of the range that the user selected, if any. It is the default.
-        view: The visible range of the graphs; None to leave it out.
+        view: The visible range of the graphs, or None to omit that option.
         style: The time format.
-        is_opened: The source is an opened recording, which is already limited to what matters. Without a selection or
-            an incident, the default is then everything instead of 30 minutes.
+        is_opened: Whether the source is a recording, and so already trimmed to the period of interest. Without a
+            selection or an incident, the default is then everything instead of 30 minutes.
         description: The incident to offer first, if any.
-        is_shown: The window shows that incident. Otherwise it is the last one.
+        is_shown: Whether that incident is currently displayed, as opposed to being the most recent incident.
     """
     style = clock_style(style)
-    # The default is what the user has chosen, or else the last half hour, which an incident seldom exceeds.
+    # Default to the user's selection, or else to the last 30 minutes, which covers most incidents.
     is_chosen = selected is not None or description is not None
     default_minutes = 0 if is_chosen or is_opened else 30
 
     found = []
     if description is not None:
         since_ns, until_ns = description.range_ns
-        detail = _span_text((since_ns, min(until_ns, end_ns)), style)  # the margin after it can reach into the future
+        detail = _span_text((since_ns, min(until_ns, end_ns)), style)  # the margin may extend into the future
         text = "Around this incident" if is_shown else "Around the last incident"
         found.append(TimeSpanOption(text, description.range_ns, detail, is_default=selected is None))
     if selected is not None:
@@ -174,7 +174,7 @@ def time_span_options(
 
 
 def save_recording(source: Path, span: RangeNs | None, path: Path, progress: Progress) -> str:
-    """Save a part of the journal or recording `source`. The other arguments and the result are a `WriteSpan`'s."""
+    """Save the time range `span` of the journal or recording `source` to `path`, and return a confirmation message."""
     if path.resolve() == source.resolve():
         raise RecordingError("This is the open recording. Choose another name.")
 
@@ -191,13 +191,13 @@ def save_report(
     path: Path,
     progress: Progress,
 ) -> str:
-    """Write an incident report, and return the sentence to show.
+    """Write an incident report and return a confirmation message.
 
     Args:
-        zone: The time zone of the report; None for the local one.
-        description: The offered incident, if any. The report is about it if `span` is the range around it.
+        zone: The time zone of the report, or None for local time.
+        description: The offered incident, if any. The report focuses on it if `span` is the range around it.
         source: The journal or recording to read.
-        span: The time range that the report covers; None for everything.
+        span: The time range that the report covers, or None for everything.
         path: The HTML file to write.
         progress: Called with the progress, from 0 to 1.
     """
