@@ -1,1 +1,1 @@
-"""The dialog for settings."""
+"""Settings dialog and its controller."""

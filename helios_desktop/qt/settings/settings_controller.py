@@ -1,4 +1,4 @@
-"""Opens the dialog for settings, and reports problems in their file."""
+"""Open the settings dialog and report errors in the settings file."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
@@ -17,18 +17,18 @@ if TYPE_CHECKING:
 
 
 class SettingsController(QObject):
-    """Opens the settings dialog, which is created when it is first needed, and reports problems in the file.
+    """Controller that creates the settings dialog on demand and reports errors in the settings file.
 
     Args:
         settings: The user's settings.
         window: The parent of the dialog.
-        tasks: Runs the test of the alerts.
-        names_for: Given the path of a setting that is a table, returns its possible keys with their titles.
+        tasks: Task group for sending test alerts.
+        names_for: Takes the path of a table-valued setting and returns its allowed keys, mapped to display names.
         show_error: Shows the problems in the settings file. Called with "" once they are corrected.
     """
 
     opening = Signal()
-    """The dialog is about to be shown."""
+    """Emitted just before the dialog is shown."""
 
     def __init__(
         self,
@@ -46,13 +46,13 @@ class SettingsController(QObject):
         self._show_error = show_error
         self._reported_problem = ""
         self._notification_note = make_note(kind="problem")
-        self._notification_note.setParent(window)  # until the dialog takes it; without a parent it would be a window
+        self._notification_note.setParent(window)  # temporary parent, so that it is not a top-level window
         self._notification_note.hide()
         self._footers: dict[tuple[str, ...], QWidget] = {}
         self.dialog: SettingsDialog | None = None
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the action that opens the dialog."""
+        """Return the action that opens the settings dialog."""
         return (
             Action(
                 id="settings.show",
@@ -72,11 +72,11 @@ class SettingsController(QObject):
         self._reported_problem = problem
 
     def show_settings(self) -> None:
-        """Open the settings dialog, or raise it if it is open. Return without waiting for it to close."""
-        # Imported here, so that the window starts faster.
+        """Open the settings dialog, or raise it if it is already open. Does not block."""
+        # Imported lazily to speed up startup.
         from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog  # noqa: PLC0415 - see above
 
-        # Each opening gets a new dialog, with the clusters that are saved by then. The footers move to it.
+        # Recreate the dialog each time so that it lists the current saved clusters. The footers are reused.
         self._footers = self._footers or {
             ("alerts", "kinds"): self._notification_note,
             ("alerts", "command"): AlertTest(self._settings, self._tasks),
@@ -89,6 +89,6 @@ class SettingsController(QObject):
         bring_up(self.dialog)
 
     def show_notification_problem(self, message: str) -> None:
-        """Show a sentence in the settings dialog about why desktop notifications fail; "" removes the sentence."""
+        """Show a desktop notification error in the settings dialog. Pass "" to clear it."""
         self._notification_note.setText(message)
         self._notification_note.setVisible(bool(message))

@@ -1,6 +1,7 @@
-"""A control for each type of setting, which reports only changes by the user.
+"""Input controls for each setting type.
 
-All controls ignore the mouse wheel, so that scrolling the page never changes a setting.
+Controls report only changes made by the user. They ignore the mouse wheel, so that scrolling the page never changes a
+setting.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -33,11 +34,11 @@ OnChange = Callable[[Any], None]
 
 @dataclass(frozen=True)
 class Control:
-    """The editor of one setting.
+    """Editor for a single setting.
 
     Attributes:
         widget: The input widget to put into the form.
-        show: Call it with the setting's current value to display that value in `widget`.
+        show: Callback that displays a given value in `widget`.
     """
 
     widget: QWidget
@@ -45,12 +46,12 @@ class Control:
 
 
 def control_for(setting: Setting, on_change: OnChange, names: Mapping[str, str]) -> Control:
-    """Create the control that suits the type of a setting.
+    """Create the appropriate control for a setting's type.
 
     Args:
         setting: The setting to edit.
         on_change: Called with each value that the user enters.
-        names: For a table, the possible keys with their titles. Otherwise unused.
+        names: For a table-valued setting, the allowed keys mapped to display names. Otherwise unused.
     """
     control = _control(setting, setting.type, on_change, names)
     control.widget.setAccessibleName(setting.title)
@@ -82,7 +83,7 @@ def _control(setting: Setting, value_type: inspect.Type, on_change: OnChange, na
 
 class _Combo(QComboBox):
     def wheelEvent(self, event: QWheelEvent) -> None:
-        """Let the page scroll instead."""
+        """Ignore the wheel event so that the page scrolls."""
         event.ignore()
 
 
@@ -107,7 +108,7 @@ def _number(minimum: float | None, maximum: float | None, digits: int, unit: str
     spin.setAlignment(Qt.AlignmentFlag.AlignRight)
     spin.lineEdit().setTextMargins(0, 0, SPACE, 0)
     spin.setAccessibleDescription(unit)
-    # Report a number only when it is typed completely.
+    # Report the value when editing finishes, not on every keystroke.
     spin.setKeyboardTracking(False)
     spin.valueChanged.connect(on_change)
 
@@ -160,7 +161,7 @@ def _checkboxes(values: Sequence[str], titles: Mapping[str, str], on_change: OnC
 
 
 class _NameTable(QWidget):
-    """A table of values by name, in which names can be added and removed."""
+    """Editor for a table-valued setting, with rows that can be added and removed."""
 
     def __init__(
         self, known: Mapping[str, str], make: Callable[[OnChange], Control], first: Any, on_change: OnChange
@@ -181,7 +182,7 @@ class _NameTable(QWidget):
         self._update_choices()
 
     def show_value(self, value: Mapping[str, Any]) -> None:
-        """Show these names with their values."""
+        """Update the rows to match `value`."""
         self._value = dict(value)
         for name in self._parts.keys() - value.keys():
             self._parts.pop(name)[0].deleteLater()
@@ -209,7 +210,7 @@ class _NameTable(QWidget):
         return row, control
 
     def _update_choices(self) -> None:
-        """List what can still be added."""
+        """Fill the *Add* drop-down with the keys that are not in the table yet."""
         self.add.clear()
         self.add.addItem("Add…")
         for name, title in self._known.items():

@@ -1,4 +1,4 @@
-"""The settings as a form. Changes are written to `settings.toml`, and changes of that file are shown."""
+"""Settings dialog, kept in sync with `settings.toml` in both directions."""
 
 from collections.abc import Callable, Mapping
 from typing import Any, Final
@@ -27,18 +27,18 @@ from helios_desktop.qt.widgets.layouts import hbox, scroll_area, vbox
 from helios_system.tasks import Tasks
 
 _NARROW_PX: Final = 112
-"""Switches, and numbers with their units, begin this far from the right edge."""
+"""Width of the right-hand column for switches and for number fields with their units."""
 
 Put = Callable[[tuple[str, ...], Any], None]
 
 
 class SettingRow(QWidget):
-    """One setting: its title, its description, its control, and a reset button if it was changed.
+    """Form row for a setting, with a title, description, control and, for non-default values, a reset button.
 
     Args:
         setting: The setting to edit.
-        put: Saves a value under the setting's path. The row shows a `SettingsError` that it raises.
-        names: For a table, the possible keys with their titles.
+        put: Saves a value under the setting's path. Any `SettingsError` is displayed in the row.
+        names: For a table-valued setting, the allowed keys mapped to display names.
     """
 
     def __init__(self, setting: Setting, put: Put, names: Mapping[str, str]) -> None:
@@ -79,7 +79,7 @@ class SettingRow(QWidget):
         words = vbox(hbox(self.title, self.back, None, gap=PAD), self.about, self.error, None)
         line = hbox(words, self._control_and_unit(), gap=PADDING, margins=(0, 6, 0, 7), grows=words)
         self.setLayout(vbox(make_rule(), line))
-        self.about.setVisible(bool(self.setting.about))  # only now: without a parent it would be a window
+        self.about.setVisible(bool(self.setting.about))  # must follow setLayout, or it would open as a window
 
     def _control_and_unit(self) -> QBoxLayout:
         row = hbox()
@@ -99,9 +99,9 @@ class SettingsDialog(ModalDialog):
 
     Args:
         settings: The settings to show and change.
-        parent: A widget of the window that the dialog belongs to.
-        names_for: Given the path of a setting that is a table, returns its possible keys with their titles.
-        footers: Widgets to place below a setting, by the setting's path.
+        parent: The parent widget.
+        names_for: Takes the path of a table-valued setting and returns its allowed keys, mapped to display names.
+        footers: Widgets to place below a setting, keyed by the setting's path.
     """
 
     def __init__(
@@ -158,7 +158,7 @@ class SettingsDialog(ModalDialog):
         self.body.addWidget(scroll_area(content), 1)
         self.open_file.setToolTip(str(self._settings.file.path))
         hint = make_label("Changes apply immediately", kind="dim")
-        # Enter finishes a number, and not the dialog.
+        # Enter should commit a number, not close the dialog.
         self.add_buttons(make_button("Done", self.accept), left=(self.open_file, hint), takes_enter=False)
 
     def _add(self, section: Section, column: QBoxLayout) -> None:
@@ -175,11 +175,11 @@ class SettingsDialog(ModalDialog):
 
 
 class AlertTest(QWidget):
-    """A button that sends a test alert to the webhook and the command, with the result for each beside it.
+    """Widget that sends a test alert to the configured webhook and command, and shows the results.
 
     Args:
-        settings: Supplies the webhook and the command at the time of the click.
-        tasks: Runs the sending in the background.
+        settings: The user's settings, read each time the button is clicked.
+        tasks: Task group for sending the alert.
     """
 
     def __init__(self, settings: LiveSettings, tasks: Tasks) -> None:
