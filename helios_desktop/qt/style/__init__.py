@@ -1,1 +1,1 @@
-"""Colours, fonts, icons, the style sheet, and the sizes that several panels share."""
+"""Colours, fonts, icons, style sheet and shared dimensions."""

@@ -1,4 +1,4 @@
-"""Sizes in device-independent pixels, by the width of the window."""
+"""Responsive font and layout sizes, in device-independent pixels."""
 
 from functools import cache
 from typing import Final, NamedTuple
@@ -6,15 +6,15 @@ from typing import Final, NamedTuple
 from PySide6.QtGui import QFontDatabase, QFontInfo
 
 MARGIN: Final = 24
-"""This is the distance from the edge of the window to its text."""
+"""Margin between the window edge and text."""
 OUTDENT: Final = 16
-"""The backgrounds of cards and rows extend this far into the margin."""
+"""Distance by which card and row backgrounds extend into the margin."""
 WIDE_PX: Final = 2_560
-"""From this width on, the timeline is beside the graphs."""
+"""Minimum window width at which the timeline is placed beside the graphs."""
 
 
 class Dimensions(NamedTuple):
-    """Sizes in pixels. `ui_font` scales the four font sizes; `dimensions_for` has already scaled the others.
+    """Font and layout sizes in pixels. Font sizes are scaled later by `ui_font`, and the rest by `dimensions_for`.
 
     Attributes:
         axis: The font size of axes.
@@ -22,12 +22,12 @@ class Dimensions(NamedTuple):
         title: The font size of titles.
         headline: The font size of the headline.
         top_bar: The height of the top bar.
-        header: The height of the area in the colour of the cluster's health, including the top bar.
+        header: The height of the health-coloured header, including the top bar.
         lane: The height of a lane.
         row: The height of a timeline row.
-        gutter: The maximum width at the left of the lanes, for the names of nodes.
+        gutter: The maximum width of the node name column to the left of the lanes.
         inspector: The default width of the side panel.
-        names: The width at the right of the graphs, for their legends.
+        names: The width of the legend column to the right of the graphs.
     """
 
     axis: int = 11
@@ -79,11 +79,11 @@ def _scaled_dimensions(dimensions: Dimensions, scale: float) -> Dimensions:
 
 @cache
 def text_scale() -> float:
-    """Return how much larger the system's font is than our body text, from 1 to 2. It needs the QApplication."""
+    """Return the ratio of the system font size to the body font size, clamped to [1, 2]. Requires a QApplication."""
     system_px = QFontInfo(QFontDatabase.systemFont(QFontDatabase.SystemFont.GeneralFont)).pixelSize()
     return min(max(system_px / _SMALL.body, 1.0), 2.0)
 
 
 def scaled(px: float) -> int:
-    """Return `px` multiplied by `text_scale()`, the factor of the system's font size, in whole pixels."""
+    """Scale `px` by `text_scale()` and round to whole pixels."""
     return round(px * text_scale())

@@ -1,4 +1,4 @@
-"""Symbols on a grid of 16 pixels, drawn in any colour and size."""
+"""Vector icons on a 16-pixel grid, rendered in any colour and size."""
 
 from functools import lru_cache
 from typing import Final
@@ -12,7 +12,7 @@ from helios_desktop.core.model.member_report import Role
 
 ICON_PX: Final = 16
 _RATIOS: Final = (1, 2, 3)
-"""Icons are drawn at these pixel ratios, so that they are sharp at 100, 200 and 300 %."""
+"""Device pixel ratios at which icons are rendered, to keep them sharp at 100%, 200% and 300% scaling."""
 _STAR: Final = "M8 1.5 9.65 6.24 14.66 6.34 10.66 9.37 12.11 14.16 8 11.3 3.89 14.16 5.34 9.37 1.34 6.34 6.35 6.24Z"
 SHAPES: Final = {
     "star": f'<path d="{_STAR}" fill="currentColor"/>',
@@ -98,7 +98,7 @@ def symbol_pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixm
 
 
 def draw_symbol(painter: QPainter, name: str, centre: QPointF, colour: QColor, size_px: float = ICON_PX) -> None:
-    """Draw the symbol `name` around `centre`, `size_px` wide and high.
+    """Draw the symbol `name` in a `size_px` square centred on `centre`.
 
     Raises:
         KeyError: The name is not in `SHAPES`.

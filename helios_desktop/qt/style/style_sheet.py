@@ -1,4 +1,4 @@
-"""The style sheet of the window, and its sizes.
+"""Qt style sheet, with its spacing and font size constants.
 
 Rules select by class, or by the properties `kind` and `health`. Change those with `show_kind` and `show_health`.
 """
@@ -11,18 +11,18 @@ from PySide6.QtGui import QColor
 from helios_desktop.qt.style.dimensions import scaled
 
 SPACE: Final = 4
-"""This is the unit of all distances, in device-independent pixels."""
+"""Base spacing unit, in device-independent pixels."""
 GAP: Final = 2 * SPACE
 PAD: Final = 3 * SPACE
 RADIUS: Final = 6
 
 SMALL: Final = 11
-"""This is the font size of axes and badges, in pixels."""
+"""Font size of axes and badges, in pixels."""
 BODY: Final = 13
 TITLE: Final = 17
-"""This is the font size of node names, current values and dialog titles."""
+"""Font size of node names, current values and dialog titles."""
 MONO: Final = 12
-"""This is the size of the monospaced font. It is smaller than `BODY`, because that font looks larger."""
+"""Monospace font size. Smaller than `BODY` because the monospace font looks larger."""
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }
@@ -248,7 +248,7 @@ def header_sheet(px: int) -> str:
 
 
 def style_sheet(name: str, **colours: QColor) -> str:
-    """Return the style sheet of a window.
+    """Return the Qt style sheet for a theme.
 
     Args:
         name: The name of the theme, "dark" or "light", which selects the icons.

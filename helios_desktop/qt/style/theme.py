@@ -1,7 +1,7 @@
-"""The colours and fonts of both themes. No widget has colours of its own.
+"""Colours and fonts of the light and dark themes. Widgets never define their own colours.
 
-Amber and red are only for problems, and the accent is for the leader and the focus. A state is never shown by colour
-alone: it also has a symbol and a name.
+Amber and red are reserved for problems, and the accent colour marks the leader and the keyboard focus. State is never
+conveyed by colour alone, but also by a symbol and text.
 """
 
 from dataclasses import dataclass
@@ -34,18 +34,18 @@ BADGES: Final = {
     "violet": "#5b4bb7",
     "grey": "#4a5a6e",
 }
-"""The user can choose these backgrounds for labels such as PROD. They differ from the colours of states."""
+"""Selectable background colours for environment labels such as PROD. Distinct from the status colours."""
 TILE: Final = QColor("#16202c")
-"""The background of the program's icon contrasts with a light panel, and with the colours of the dark theme."""
+"""Background colour of the app icon. Contrasts with both light panels and the dark theme's colours."""
 _EQUAL_CONTRAST: Final = 0.179
-"""This is the luminance on which black and white have the same contrast, by the formula of WCAG."""
+"""Background luminance at which black and white text have equal WCAG contrast."""
 
 _FONT_FILES: Final = ("Inter-Regular.ttf", "Inter-Medium.ttf", "Inter-SemiBold.ttf", "JetBrainsMono-Regular.ttf")
-"""These are TrueType files, because Qt draws OpenType outlines much bolder on a dark background."""
+"""Bundled fonts. TrueType is used because Qt renders OpenType outlines much bolder on dark backgrounds."""
 
 
 class StateColours(NamedTuple):
-    """The colours on a filled area that shows a state: the header of the window, the card of a node or of a cluster.
+    """Foreground colours for an area with a status background, such as the header, a node card or a cluster card.
 
     Attributes:
         emphasis: The headline and the symbol.
@@ -62,24 +62,24 @@ class StateColours(NamedTuple):
 
 @dataclass(frozen=True)
 class Theme:
-    """The colours of the window, named by their use.
+    """GUI colour scheme, with colours named by purpose.
 
     Attributes:
-        name: Which of the two themes this is.
-        background: The window.
+        name: The theme name.
+        background: The window background.
         surface: The side panel, the banner, selected rows and buttons on the window.
         hairline: Grid lines, and the bar of a follower.
         mark: Markers, hatching and borders.
         text: Names, values and the first line of a graph.
-        text_secondary: Sentences and labels.
-        text_tertiary: Figures of axes, durations, and the second line of a graph.
+        text_secondary: Body text and labels.
+        text_tertiary: Axis labels, durations, and the second line of a graph.
         accent: The leader and the focus.
-        accent_fill: The top bar in the past, the flag of the selected time, checked chips, and the bar of a leader.
+        accent_fill: The top bar in history view, the selected time's label, checked chips, and a leader's bar.
         on_accent: Text on `accent_fill`.
         candidate_fill: The bar of a candidate, or of many elections.
         healthy: The dot before the headline.
         warning: Symbols and lines of a warning.
-        warning_fill: The bar of a lesser fault.
+        warning_fill: The bar of a minor fault.
         warning_text: The text of a warning.
         warning_band: The background of a degraded area; see `band`.
         warning_band_secondary: Muted text on `warning_band`.
@@ -91,7 +91,7 @@ class Theme:
         on_critical: Text on `critical_fill`.
         on_critical_secondary: Muted text on `critical_fill`.
         on_critical_hairline: Lines on `critical_fill`.
-        no_leader_certain: A time that certainly was without writes.
+        no_leader_certain: A period of confirmed write outage.
         dialog: Dialogs, menus and the command palette.
         dialog_button: A button or a selected row on `dialog`.
         field: The background of inputs.
@@ -143,7 +143,7 @@ class Theme:
         return font
 
     def band(self, level: Health) -> StateColours:
-        """Return the colours on a header or card that shows `level`. The style sheet has its background."""
+        """Return the foreground colours for a header or card at health `level`. The style sheet sets the background."""
         match level:
             case Health.HEALTHY:
                 return StateColours(self.text, self.text, self.text_tertiary, self.mark)
@@ -161,7 +161,7 @@ class Theme:
         return QColor(colour.dark if self.name == "dark" else colour.light)
 
     def role_colour(self, role: Role) -> QColor:
-        """Return the colour of a role's symbol. Only problems have a colour of their own."""
+        """Return the colour of a role's symbol. Only leaders and candidates are highlighted."""
         match role:
             case Role.LEADER:
                 return self.accent
@@ -257,12 +257,12 @@ THEMES: Final = {"dark": DARK, "light": LIGHT}
 
 
 def theme_of(widget: QWidget) -> Theme:
-    """Return `DARK` or `LIGHT`, judged by the widget's palette. For widgets without a `ViewContext`, as in dialogs."""
+    """Infer the theme from a widget's palette. Intended for widgets without a `ViewContext`, such as dialogs."""
     return DARK if widget.palette().color(QPalette.ColorRole.WindowText).lightnessF() > 0.5 else LIGHT
 
 
 def text_colour_on(background: QColor) -> QColor:
-    """Return black or white, whichever has more contrast. It is at least 4.5 : 1 on any colour."""
+    """Return black or white, whichever contrasts more with `background`. The ratio is always at least 4.5:1."""
     red, green, blue = (
         (part + 0.055) ** 2.4 / 1.055**2.4 for part in (background.redF(), background.greenF(), background.blueF())
     )
@@ -282,7 +282,7 @@ def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont
 
 @cache
 def _shared_font(px: int, weight: QFont.Weight) -> QFont:
-    """Qt looks up each new font in its database, but not a copy."""
+    """Return a cached font. Copying it avoids the font database lookup that each new `QFont` requires."""
     # Inter lacks ✕ and ◌, which the monospaced font has.
     font = QFont([UI_FAMILY, MONO_FAMILY])
     font.setPixelSize(px)
@@ -295,7 +295,7 @@ def _shared_font(px: int, weight: QFont.Weight) -> QFont:
 def load_fonts() -> None:
     """Load the bundled fonts. Call it once, after the QApplication and before any widget is created.
 
-    Existing widgets would keep the font of the system.
+    Existing widgets would keep the system font.
 
     Raises:
         RuntimeError: A font cannot be loaded. Without it, every glyph may be an empty box.
@@ -308,7 +308,7 @@ def load_fonts() -> None:
 
 
 def system_theme(app: QApplication) -> Theme:
-    """Return the system's theme; the dark one if it has no preference (plain X11, offscreen)."""
+    """Return the system's preferred theme, defaulting to dark if there is no preference (plain X11, offscreen)."""
     return LIGHT if app.styleHints().colorScheme() is Qt.ColorScheme.Light else DARK
 
 
@@ -324,7 +324,7 @@ def apply_colours(app: QApplication, theme: Theme) -> None:
 
 
 def apply_style_sheet(window: QWidget, theme: Theme) -> None:
-    """Apply the style sheet to a window and everything in it, once that has been created.
+    """Apply the theme's style sheet to a window. Call it after the child widgets have been created.
 
     Custom-painted widgets also need their own `set_theme`.
     """
