@@ -1,1 +1,1 @@
-"""Small widgets and dialogs that know nothing about clusters."""
+"""Reusable widgets and dialogs."""

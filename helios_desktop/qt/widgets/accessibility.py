@@ -1,9 +1,9 @@
-"""Tells a screen reader about a change outside the widget with the focus."""
+"""Screen reader announcements for changes outside the focused widget."""
 
 from PySide6.QtGui import QAccessible, QAccessibleAnnouncementEvent
 from PySide6.QtWidgets import QWidget
 
 
 def announce(widget: QWidget, text: str) -> None:
-    """Let a screen reader say a sentence about the window of `widget`. Call it once per change."""
+    """Announce `text` to screen readers on behalf of `widget`'s window. Call once per change."""
     QAccessible.updateAccessibility(QAccessibleAnnouncementEvent(widget.window(), text))

@@ -1,4 +1,4 @@
-"""A dialog that writes a file in the background, and shows the progress, or why it failed."""
+"""Base class for dialogs that save a file in the background."""
 
 import re
 from collections.abc import Callable, Iterable
@@ -36,30 +36,31 @@ _PROGRESS_STEPS: Final = 1_000
 _NOT_IN_NAMES: Final = re.compile(r"[^\w.-]+")
 
 Write = Callable[[Path, Progress], str]
-"""Writes the file in a thread, reports its progress, and checks whether it was cancelled. Returns the sentence to show.
+"""Callable that writes a file in a worker thread and returns a confirmation message.
 
-Raises `ExportError` or `RecordingError` with a sentence, or `CancelledError`.
+It must report progress and check for cancellation. It may raise `CancelledError`, or `ExportError` or `RecordingError`
+with a user-facing message.
 """
 
 
 class BaseSaveDialog(ModalDialog):
-    """A dialog that writes a file in the background. Open it with `open()`; closing it cancels the writing.
+    """Dialog that writes a file in the background and shows progress and errors.
 
-    Subclasses fill it with `lay_out`.
+    Subclasses populate it with `lay_out`. Show it with `open()`. Closing it cancels the write.
 
     Args:
-        title: The text of the title bar.
-        path: The suggested file.
-        make_writer: Called when the writing starts. Returns the function that writes the file with the chosen options.
-        tasks: Runs the writing.
-        parent: A widget of the window that the dialog belongs to.
+        title: The dialog title.
+        path: The suggested output path.
+        make_writer: Called when saving starts. Returns the function that writes the file with the selected options.
+        tasks: Task group for the write.
+        parent: The parent widget.
 
     Attributes:
-        path: The text field with the file name.
+        path: The file name field.
     """
 
     written = Signal(str, object)
-    """The sentence of the result, and the `Path` of the file. The dialog closes then."""
+    """Emitted with the confirmation message and the file's `Path` just before the dialog closes."""
 
     def __init__(
         self, title: str, path: Path, make_writer: Callable[[], Write], tasks: Tasks, parent: QWidget | None
@@ -79,14 +80,17 @@ class BaseSaveDialog(ModalDialog):
         self._browse = make_button("Choose…", self.choose_file)
 
     def reject(self) -> None:
-        """Cancel the writing, or close the dialog if it is not writing."""
+        """Cancel the write in progress, or close the dialog if there is none."""
         if self.is_writing:
             self._is_cancelled = True
         else:
             super().reject()
 
     def closeEvent(self, event: QCloseEvent) -> None:
-        """Close even while it writes, since a refusal would cancel a logout. It is deleted when the writing ends."""
+        """Close the dialog, cancelling any write and deferring deletion until the write has stopped.
+
+        The event is never ignored, because that would cancel a desktop session logout.
+        """
         if self.is_writing:
             self._is_cancelled = self._is_abandoned = True
             self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose, on=False)
@@ -94,7 +98,7 @@ class BaseSaveDialog(ModalDialog):
         super().closeEvent(event)
 
     def start(self) -> None:
-        """Start to write the file named in `path`, and ask first if it exists. Needs the running event loop.
+        """Start writing the file named in `path`, asking before overwriting. Requires a running event loop.
 
         The call is ignored while a file is being written. Without a file name, the dialog shows an error.
         """
@@ -126,13 +130,13 @@ class BaseSaveDialog(ModalDialog):
     def lay_out(
         self, form: QFormLayout, *parts: QWidget | QLayout, choices: Iterable[QWidget], left: Iterable[QWidget] = ()
     ) -> None:
-        """Fill the dialog, and connect its buttons. Call it once.
+        """Build the dialog's layout and connect its signals. Call only once.
 
         Args:
             form: The options of the subclass. A row for the file name is added.
             *parts: Placed below the form.
             choices: The widgets that are disabled while the file is written.
-            left: Further widgets for the left of the footer.
+            left: Additional widgets for the left side of the footer.
         """
         self._choices = (*choices, self.path, self._browse, self.save_button)
         self.path.setAccessibleName("File")
@@ -156,7 +160,7 @@ class BaseSaveDialog(ModalDialog):
                 work, progress=self._show_progress, should_stop=lambda: self._is_cancelled
             )
         except (CancelledError, ExportError, RecordingError) as error:
-            # Cancelling also interrupts the reading of the recording, which then fails with any of these errors.
+            # Cancelling also interrupts reads from the recording, which may raise any of these errors.
             message, kind = (str(ExportCancelled()), "dim") if self._is_cancelled else (str(error), "problem")
         else:
             kind = "dim"
@@ -169,7 +173,7 @@ class BaseSaveDialog(ModalDialog):
                 self.deleteLater()
 
     def _show_progress(self, done: float) -> None:
-        self.progress.setRange(0, _PROGRESS_STEPS if done else 0)  # the total is unknown while it is counted
+        self.progress.setRange(0, _PROGRESS_STEPS if done else 0)  # indeterminate until the total is known
         self.progress.setValue(round(done * _PROGRESS_STEPS))
 
     def _set_writing(self, *, is_writing: bool) -> None:
@@ -195,7 +199,7 @@ class BaseSaveDialog(ModalDialog):
         try:
             return Path(text).expanduser()
         except RuntimeError:
-            return Path(text)  # ~ and an unknown user
+            return Path(text)  # `~user` with an unknown user
 
     def _path_changed(self) -> None:
         path = self._typed_path()
@@ -204,11 +208,11 @@ class BaseSaveDialog(ModalDialog):
         self._show_message("This file already exists." if replaces else "")
 
     def choose_file(self) -> QFileDialog:
-        """Open and return a file dialog, without waiting. The chosen name goes into the text field `path`."""
+        """Open and return a non-blocking file chooser that fills in the `path` field."""
         dialog = QFileDialog(self, self.windowTitle(), self.path.text())
         dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
         dialog.setDefaultSuffix(Path(self.path.text()).suffix.removeprefix("."))
-        # The writing dialog asks before it replaces a file.
+        # `start` asks for confirmation before overwriting.
         dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
         dialog.fileSelected.connect(self.path.setText)
         dialog.finished.connect(dialog.deleteLater)
@@ -217,7 +221,7 @@ class BaseSaveDialog(ModalDialog):
 
 
 def radio_rows(choices: Iterable[tuple[QRadioButton, QLabel]]) -> QLayout:
-    """Return a vertical layout with one row per pair: the radio button, and the label at its right."""
+    """Return a vertical layout with one row per (radio button, label) pair."""
     return vbox(*(hbox(*choice, None, gap=10) for choice in choices))
 
 

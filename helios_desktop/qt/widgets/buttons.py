@@ -1,4 +1,4 @@
-"""Stock buttons, which get their colours from the style sheet."""
+"""Button widgets styled by the style sheet."""
 
 from collections.abc import Callable
 from typing import Final, Literal
@@ -11,25 +11,25 @@ from helios_desktop.qt.style.dimensions import scaled
 from helios_desktop.qt.style.icons import ICON_PX, line_icon
 
 PADDING: Final = 8
-"""This is the distance from the edge of a `ToolButton` to its text, in pixels."""
+"""Padding between a `ToolButton`'s edge and its text, in pixels."""
 _LEAST_CHARACTERS: Final = 14
 
 
 def make_button(text: str, run: Callable[[], object]) -> QPushButton:
-    """Return a button for a dialog, which calls `run` when it is pressed."""
+    """Create a dialog button that calls `run` when clicked."""
     button = QPushButton(text)
     button.clicked.connect(run)
     return button
 
 
 class ToolButton(QToolButton):
-    """A button whose symbol has the colour of its text. A click leaves the focus where it is.
+    """Button whose icon matches its text colour. Clicking it does not move the focus.
 
     Args:
         text: Plain text, without a mnemonic.
-        symbol: A name from `icons.SHAPES`; "" for none.
-        kind: Selects the rule of the style sheet. The default has no background.
-        opens: Shows the arrow of a menu. The owner opens it, because `setMenu` would run a nested event loop.
+        symbol: A name from `icons.SHAPES`, or "" for no icon.
+        kind: The style sheet variant. The default has no background.
+        opens: Whether to show a menu arrow. The owner opens the menu, because `setMenu` would run a nested event loop.
     """
 
     def __init__(
@@ -48,7 +48,7 @@ class ToolButton(QToolButton):
         self.show_parts(text, symbol)
 
     def show_parts(self, text: str, symbol: str = "") -> None:
-        """Set the plain text, and the symbol before it: a name from `icons.SHAPES`, or "" for none."""
+        """Set the button's plain text and icon. `symbol` is a name from `icons.SHAPES`, or "" for no icon."""
         style = Qt.ToolButtonStyle
         self.setText(text.replace("&", "&&"))
         beside = style.ToolButtonTextBesideIcon if text else style.ToolButtonIconOnly
@@ -58,24 +58,24 @@ class ToolButton(QToolButton):
             self._draw_symbol()
 
     def allow_shrinking(self) -> None:
-        """Let a layout that lacks room shorten the text with an ellipsis."""
+        """Allow the layout to shrink the button and elide its text."""
         self.setSizePolicy(QSizePolicy.Policy.Maximum, QSizePolicy.Policy.Fixed)
 
     def minimumSizeHint(self) -> QSize:
-        """Return the whole size, or that of a few words after `allow_shrinking`."""
+        """Return the preferred size, with the width capped if `allow_shrinking` was called."""
         size = self.sizeHint()
         if self.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Maximum:
             size.setWidth(min(size.width(), _LEAST_CHARACTERS * self.fontMetrics().horizontalAdvance("n")))
         return size
 
     def initStyleOption(self, option: QStyleOptionToolButton) -> None:
-        """Add the arrow."""
+        """Add the menu arrow if the button opens a menu."""
         super().initStyleOption(option)
         if self.property("opens"):
             option.features |= QStyleOptionToolButton.ToolButtonFeature.HasMenu
 
     def changeEvent(self, event: QEvent) -> None:
-        """Follow the colour of the text."""
+        """Recolour the icon when the palette changes."""
         super().changeEvent(event)
         if event.type() is QEvent.Type.PaletteChange and self._symbol:
             self._draw_symbol()
@@ -85,7 +85,7 @@ class ToolButton(QToolButton):
 
 
 class RowButton(QPushButton):
-    """A button that shows child widgets instead of a text. Give it a layout, which determines its size hint."""
+    """A button that shows child widgets instead of text. Give it a layout, which determines its size hint."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -97,7 +97,7 @@ class RowButton(QPushButton):
         return QWidget.sizeHint(self)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Enter presses the button, as Space does."""
+        """Activate the button on Enter as well as Space."""
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
             self.click()
         else:

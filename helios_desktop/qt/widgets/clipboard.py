@@ -1,11 +1,11 @@
-"""Copying changes nothing in the window, so it is confirmed at the pointer."""
+"""Copy to the clipboard with a confirmation tooltip, since copying has no other visible effect."""
 
 from PySide6.QtGui import QCursor, QGuiApplication, QImage
 from PySide6.QtWidgets import QToolTip
 
 
 def copy_to_clipboard(content: str | QImage) -> None:
-    """Copy a text or a picture, and show "Copied" at the pointer."""
+    """Copy text or an image to the clipboard and show a "Copied" tooltip at the cursor."""
     if isinstance(content, str):
         QGuiApplication.clipboard().setText(content)
     else:
@@ -14,5 +14,5 @@ def copy_to_clipboard(content: str | QImage) -> None:
 
 
 def show_at_pointer(message: str) -> None:
-    """Show a message as a tool tip at the pointer."""
+    """Show a tooltip at the mouse cursor."""
     QToolTip.showText(QCursor.pos(), message)

@@ -1,4 +1,4 @@
-"""Dialogs that never block the program, and the tables in them."""
+"""Base classes and helpers for dialogs that do not block the event loop."""
 
 import asyncio
 from collections.abc import Iterable
@@ -36,16 +36,16 @@ from helios_desktop.qt.widgets.layouts import hbox, scroll_area, vbox
 NARROW: Final = 560
 MEDIUM: Final = 720
 WIDE: Final = 880
-"""These are the widths of dialogs, in pixels at the usual font size."""
+"""Standard dialog widths in pixels, at the default font size."""
 PADDING: Final = 24
 GUTTER: Final = 112
-"""This is the least width of the labels before fields."""
+"""Minimum width of form labels."""
 _FIELD: Final = 30
 _FRAME: Final = QSize(16, 48)
-"""This leaves room for the borders and the title bar, whose size is unknown until the window is shown."""
+"""Allowance for the window frame and title bar, whose size is unknown until the window is shown."""
 _MEASURED_ROWS: Final = 100
 Index = QModelIndex | QPersistentModelIndex
-"""The index in calls from Qt to a model."""
+"""Index type that Qt passes to model methods."""
 
 
 def resize_to_screen(window: QWidget, width: int, height: int) -> None:
@@ -54,21 +54,21 @@ def resize_to_screen(window: QWidget, width: int, height: int) -> None:
 
 
 def bring_up(dialog: QDialog) -> None:
-    """Show a non-modal dialog, raise it and activate it. Return without waiting for it to close."""
+    """Show, raise and activate a non-modal dialog. Does not block."""
     dialog.show()
     dialog.raise_()
     dialog.activateWindow()
 
 
 def file_to_open(parent: QWidget, title: str, *filters: str) -> QFileDialog:
-    """Return a dialog, not yet shown, that asks for a file to read. The caller must handle a missing file.
+    """Create a file chooser without showing it. The caller must handle a path that does not exist.
 
     With `ExistingFile`, Qt's own dialog would report a missing file in a message box with its own event loop, and crash
     in it when the window closes.
 
     Args:
-        parent: A widget of the window that the dialog belongs to.
-        title: The text of the title bar.
+        parent: The parent widget.
+        title: The dialog title.
         *filters: Qt name filters, such as `Recordings (*.helios)`.
     """
     dialog = QFileDialog(parent, title)
@@ -80,8 +80,8 @@ class OpenFileDialog(QFileDialog):
     """A dialog that asks for a file to open. The caller must handle a path that does not exist.
 
     Args:
-        parent: A widget of the window that the dialog belongs to.
-        title: The text of the title bar.
+        parent: The parent widget.
+        title: The dialog title.
     """
 
     def __init__(self, parent: QWidget, title: str) -> None:
@@ -97,7 +97,7 @@ class OpenFileDialog(QFileDialog):
 
 
 def dropped_files(data: QMimeData) -> list[Path]:
-    """Return the files and folders of this machine that are dragged."""
+    """Return the local paths in drag-and-drop data."""
     return [Path(url.toLocalFile()) for url in data.urls() if url.isLocalFile()]
 
 
@@ -123,13 +123,13 @@ async def show_dialog(dialog: QDialog) -> int:
 
 
 class Dialog(QDialog):
-    """A dialog whose `body` scrolls if the screen is too small, above a row of buttons.
+    """Base dialog with a `body` above a row of buttons. The body scrolls if the screen is too small.
 
     Args:
-        title: The text of the title bar.
-        parent: A widget of the window that it belongs to.
+        title: The dialog title.
+        parent: The parent widget.
         width: `NARROW`, `MEDIUM` or `WIDE`.
-        height: In pixels, for a body that scrolls by itself; 0 to fit the dialog to its content.
+        height: The height in pixels, for a body that handles its own scrolling, or 0 to fit the content.
     """
 
     def __init__(self, title: str, parent: QWidget | None, width: int = WIDE, height: int = 0) -> None:
@@ -151,16 +151,16 @@ class Dialog(QDialog):
         wraps = self.body.hasHeightForWidth()
         needed = self.body.totalHeightForWidth(width) if wraps else self.body.totalSizeHint().height()
         if not self._wanted.height():
-            self._content.setMinimumHeight(needed)  # else wrapped text would be cut off instead of scrolling
+            self._content.setMinimumHeight(needed)  # make wrapped text scroll instead of being clipped
         resize_to_screen(self, width, self._wanted.height() or needed + self._footer.sizeHint().height() + SPACE)
 
     def add_buttons(self, *buttons: QPushButton, left: Iterable[QWidget] = (), takes_enter: bool = True) -> None:
-        """Fill the row below the body. The caller connects the buttons.
+        """Add buttons to the footer. The caller connects their signals.
 
         Args:
-            *buttons: The primary one last. They appear in the order that the desktop prefers.
-            left: Further widgets, at the left end.
-            takes_enter: Enter presses the primary button, wherever the focus is.
+            *buttons: The buttons, with the primary button last. They are displayed in the platform's order.
+            left: Additional widgets for the left side of the footer.
+            takes_enter: Whether Enter activates the primary button regardless of focus.
         """
         roles = QDialogButtonBox.ButtonRole
         for number, widget in enumerate(left):
@@ -181,13 +181,13 @@ class Dialog(QDialog):
 
 
 class ModalDialog(Dialog):
-    """A `Dialog` that blocks the input to its window.
+    """A window-modal `Dialog`.
 
     Args:
-        title: The text of the title bar.
-        parent: A widget of the window to block.
-        width: In pixels, usually `NARROW`, `MEDIUM` or `WIDE`.
-        height: In pixels, for a body that scrolls by itself; 0 to fit the dialog to its content.
+        title: The dialog title.
+        parent: The parent widget, whose window is blocked.
+        width: The width in pixels, usually `NARROW`, `MEDIUM` or `WIDE`.
+        height: The height in pixels, for a body that handles its own scrolling, or 0 to fit the content.
     """
 
     def __init__(self, title: str, parent: QWidget | None, width: int = WIDE, height: int = 0) -> None:
@@ -196,7 +196,7 @@ class ModalDialog(Dialog):
 
 
 def make_form() -> QFormLayout:
-    """Return rows of a label at the left and a field; add them with `add_row`."""
+    """Create an empty form layout with left-aligned labels. Add rows with `add_row`."""
     form = QFormLayout()
     form.setHorizontalSpacing(0)
     form.setVerticalSpacing(10)
@@ -212,7 +212,7 @@ def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None
         form: A layout from `make_form`.
         text: The label.
         field: The widget that the label names.
-        layout: A layout that already contains `field` and further widgets; None if `field` is alone.
+        layout: An optional layout that already contains `field` and other widgets.
     """
     label = make_label(text, kind="dim")
     label.setBuddy(field)
@@ -223,7 +223,7 @@ def add_row(form: QFormLayout, text: str, field: QWidget, layout: QLayout | None
 
 
 class DialogTable(QTableView):
-    """A read-only table of `model`, with `name` for screen readers. The dialog sets the widths of the columns."""
+    """Read-only table view for dialogs. `name` is the accessible name; the caller sets the column widths."""
 
     def __init__(self, model: QAbstractItemModel, name: str) -> None:
         super().__init__()
@@ -241,7 +241,7 @@ class DialogTable(QTableView):
         self.horizontalHeader().setHighlightSections(False)
         self.horizontalHeader().setTextElideMode(Qt.TextElideMode.ElideRight)
         self.horizontalHeader().setSectionsClickable(False)
-        # A column that is as wide as its values is measured each time the style changes.
+        # Limit the rows measured, because content-sized columns are remeasured on every style change.
         self.horizontalHeader().setResizeContentsPrecision(_MEASURED_ROWS)
 
         rows = self.verticalHeader()
@@ -250,17 +250,17 @@ class DialogTable(QTableView):
         model.rowsInserted.connect(self._select_first)
 
     def _select_first(self) -> None:
-        """Select a row if none is: this is how the table shows that it has the focus."""
+        """Ensure that a row is selected while the table has the focus, since the selection is its focus indicator."""
         if self.hasFocus() and not self.selectionModel().hasSelection():
             self.selectRow(max(0, self.currentIndex().row()))
 
     def focusInEvent(self, event: QFocusEvent) -> None:
-        """Select a row."""
+        """Select a row when the table gains the focus."""
         super().focusInEvent(event)
         self._select_first()
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Select the row with Enter, without also pressing the default button of the dialog."""
+        """Consume Enter so that it activates the row without also triggering the dialog's default button."""
         super().keyPressEvent(event)
         if event.key() in {Qt.Key.Key_Return, Qt.Key.Key_Enter}:
             event.accept()

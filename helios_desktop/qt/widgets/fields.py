@@ -1,4 +1,4 @@
-"""Input widgets: segments, switches, and fields for a colour and a search."""
+"""Input widgets: segmented control, toggle switch, colour picker and number field."""
 
 import re
 from collections.abc import Mapping
@@ -42,7 +42,7 @@ class SegmentedControl(QFrame):
     """A segmented control for up to five choices. `titles` maps each value to its title."""
 
     chosen = Signal(str)
-    """The user chose this value."""
+    """Emitted with the value that the user selected."""
 
     def __init__(self, titles: Mapping[str, str]) -> None:
         super().__init__()
@@ -57,7 +57,7 @@ class SegmentedControl(QFrame):
 
     @property
     def value(self) -> str:
-        """The selected value; "" if none is selected."""
+        """The selected value, or "" if none is selected."""
         return next((value for value, button in self.buttons.items() if button.isChecked()), "")
 
     def show_value(self, value: str) -> None:
@@ -80,18 +80,18 @@ class SegmentedControl(QFrame):
 
 
 class Switch(QCheckBox):
-    """A check box that looks like a switch, for what applies immediately."""
+    """Checkbox drawn as a toggle switch, for settings that apply immediately."""
 
     def sizeHint(self) -> QSize:
-        """Only the switch: it has no text."""
+        """Return the track size, since the switch has no label."""
         return _TRACK
 
     def hitButton(self, _at: object) -> bool:
-        """The whole widget can be clicked."""
+        """Treat the whole widget as clickable."""
         return True
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the track, filled if it is on, and the knob."""
+        """Draw the track and knob. The track is filled when the switch is on."""
         with QPainter(self) as painter:
             self._paint(painter)
 
@@ -107,7 +107,7 @@ class Switch(QCheckBox):
         painter.setPen(Qt.PenStyle.NoPen)
         painter.setBrush(theme.dialog if is_on else theme.field_line)
         painter.drawEllipse(QPointF(room.right() - 8.5 if is_on else room.left() + 8.5, room.center().y()), 5.5, 5.5)
-        # A popover that was opened by a key does not know that; only the window below it does.
+        # When a popover is opened by keyboard, only its parent window has the keyboard focus flag set.
         windows = self.window(), (self.window().parentWidget() or self).window()
         if self.hasFocus() and any(
             widget.testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange) for widget in windows
@@ -133,7 +133,7 @@ class ColourButton(QToolButton):
         self.show_colour("")
 
     def show_colour(self, colour: str) -> None:
-        """Select a colour, `#rrggbb` or "" for the default, and emit `changed`."""
+        """Set the selected colour to a `#rrggbb` value, or "" for the default."""
         self.colour = colour
         name = next((name for name, known in _COLOURS.items() if known == colour.lower()), colour)
         self.setText(name)
@@ -156,16 +156,17 @@ def _swatch(colour: str) -> QIcon:
 
 
 class NumberField(QDoubleSpinBox):
-    """A spin box with a decimal point in every locale, like all numbers in the window. A typed comma becomes one."""
+    """Spin box that uses a decimal point in every locale, like the rest of the GUI. Typed commas become points."""
 
     def __init__(self) -> None:
         super().__init__()
         self.setLocale(QLocale.c())
 
     def validate(self, input: str, pos: int) -> tuple[QValidator.State, str, int]:
-        """Keep each digit and separator that is typed. Qt would drop a key that does not fit, and read 1.5 as 15.
+        """Accept all digits and separators as intermediate input.
 
-        If the finished text is no allowed number, the field returns to its last value.
+        By default, Qt drops invalid keystrokes, which could turn 1.5 into 15. If the final text is invalid, the field
+        reverts to its previous value.
         """
         text = input.replace(",", ".")
         state, _text, _pos = super().validate(text, pos)
@@ -174,5 +175,5 @@ class NumberField(QDoubleSpinBox):
         return state, text, pos
 
     def wheelEvent(self, event: QWheelEvent) -> None:
-        """Let the page scroll instead."""
+        """Ignore the wheel event so that the page scrolls."""
         event.ignore()

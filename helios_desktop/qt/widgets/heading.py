@@ -1,4 +1,4 @@
-"""The large first line of a page, and the sentence below it."""
+"""Page heading widget with a large headline and an explanatory line."""
 
 from typing import Final, NamedTuple
 
@@ -15,13 +15,13 @@ _GAP: Final = 14
 
 
 class Headline(NamedTuple):
-    """The texts of a `Heading`.
+    """Text content of a `Heading`.
 
     Attributes:
-        text: The state in a few words.
-        duration: How long the state has lasted, as text; "" to leave it out.
-        sentence: The consequence, for the second line.
-        warning: What follows it in amber, or "".
+        text: A short description of the state.
+        duration: The state's formatted duration, or "" to omit it.
+        sentence: The explanation on the second line.
+        warning: Optional amber text that follows the explanation.
     """
 
     text: str
@@ -31,7 +31,9 @@ class Headline(NamedTuple):
 
 
 class Heading(QWidget):
-    """Shows a `Headline` in two lines. If room is short, the font shrinks and the duration moves to the second line.
+    """Widget that displays a `Headline` on two lines.
+
+    When space is tight, the font shrinks and the duration moves to the second line.
 
     Args:
         controls: Widgets for the end of the first line. Call `display` after showing or hiding one.
@@ -60,10 +62,10 @@ class Heading(QWidget):
         """Show a headline.
 
         Args:
-            headline: The texts.
-            symbol: A name from `icons.SHAPES`, shown before the headline; "" for none.
-            symbol_colour: None for the colour of the text.
-            prefers_warning: If sentence and warning do not both fit, show the warning, and not the sentence.
+            headline: The text to display.
+            symbol: A name from `icons.SHAPES`, shown before the headline, or "" for none.
+            symbol_colour: The symbol's colour. Defaults to the text colour.
+            prefers_warning: Whether to keep the warning rather than the explanation if only one fits.
         """
         self._shown = headline, symbol, symbol_colour, prefers_warning
         dimensions = dimensions_for(self.window().width())
@@ -91,6 +93,6 @@ class Heading(QWidget):
         self.warning.setVisible(bool(warning))
 
     def resizeEvent(self, _event: QResizeEvent) -> None:
-        """Follow the size of the window."""
+        """Refit the headline to the new size."""
         if self._shown is not None:
             self.display(*self._shown[:3], prefers_warning=self._shown[3])

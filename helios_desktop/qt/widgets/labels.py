@@ -1,4 +1,4 @@
-"""Labels for data: plain text in the theme's colours, updated only if it changed."""
+"""Themed plain-text labels, and setters that skip redundant updates."""
 
 import html
 
@@ -19,8 +19,8 @@ def make_label(text: str = "", *, kind: str = "", font: QFont | None = None) -> 
 
     Args:
         text: The initial text, which is never interpreted as markup.
-        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
-        font: None to inherit the font of the parent.
+        kind: The style sheet variant (heading, dim, faint, warning or problem), or "" for normal text.
+        font: The font, or None to inherit the parent's font.
     """
     label = QLabel(text)
     # Text from a server must never be interpreted as markup.
@@ -33,12 +33,12 @@ def make_label(text: str = "", *, kind: str = "", font: QFont | None = None) -> 
 
 
 class ElidedLabel(QLabel):
-    """A label for one line, set with `show_line`, which is cut with an ellipsis if there is no room.
+    """Single-line label that elides text that does not fit. Set the text with `show_line`.
 
-    A cut line is shown whole in the tool tip, unless the owner has set another tool tip.
+    Elided text is shown in full in the tooltip, unless a custom tooltip is set.
 
     Args:
-        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
+        kind: The style sheet variant (heading, dim, faint, warning or problem), or "" for normal text.
     """
 
     def __init__(self, kind: str) -> None:
@@ -50,25 +50,25 @@ class ElidedLabel(QLabel):
 
     @property
     def is_cut(self) -> bool:
-        """Whether the line does not fit."""
+        """Whether the text is elided."""
         return self.fontMetrics().horizontalAdvance(self.text()) > self.contentsRect().width()
 
     def sizeHint(self) -> QSize:
-        """Return the height of its own font, even if a name needs another one for its script."""
+        """Return a size hint with the height of the label's font, even if the text needs a fallback font."""
         return QSize(
             max(super().sizeHint().width(), self.fontMetrics().horizontalAdvance(self.text())),
             self.fontMetrics().height(),
         )
 
     def show_line(self, line: str) -> None:
-        """Set the label's text to one line, which is cut with an ellipsis if it does not fit."""
+        """Set the label's text, eliding it if it does not fit."""
         if line != self.text():
             _set_text(self, line)
             self.setAccessibleName(line)
             self._tip = _show_whole_line(self, self._tip, line if self.is_cut else "")
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Adapt to the size."""
+        """Update the tooltip, since resizing may change whether the text is elided."""
         super().resizeEvent(event)
         self._tip = _show_whole_line(self, self._tip, self.text() if self.is_cut else "")
 
@@ -89,7 +89,7 @@ class Text(ElidedLabel):
     """An `ElidedLabel` that asks the layout for the full width of its text, but can shrink.
 
     Args:
-        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
+        kind: The style sheet variant (heading, dim, faint, warning or problem), or "" for normal text.
         weight: The font weight that `display` applies.
     """
 
@@ -104,7 +104,7 @@ class Text(ElidedLabel):
         self.show_line(line)
 
     def minimumSizeHint(self) -> QSize:
-        """Return no width, so that a long text never widens the window."""
+        """Return a minimum width of zero, so that long text never widens the window."""
         return QSize(0, self.fontMetrics().height())
 
 
@@ -139,12 +139,12 @@ class Badge(QLabel):
         self.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
 
     def show_text(self, text: str, fill: QColor | None, ink: QColor) -> None:
-        """Show a word.
+        """Set the badge's text and colours.
 
         Args:
-            text: The word; "" hides the badge.
-            fill: The background; None for only an outline.
-            ink: The colour of the text, and of the outline if there is no fill.
+            text: The badge text. An empty string hides the badge.
+            fill: The background colour, or None for an outline only.
+            ink: The text colour, also used for the outline if there is no fill.
         """
         sheet = (
             f"Badge {{ color: {ink.name()}; background: {fill.name() if fill else 'transparent'}; "
@@ -157,7 +157,7 @@ class Badge(QLabel):
 
 
 def show_font(label: QWidget, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
-    """Give `label` the font `ui_font(px, weight)`, unless it has that size and weight already."""
+    """Set the label's font to `ui_font(px, weight)` if its size or weight differs."""
     if (label.font().pixelSize(), label.font().weight()) != (scaled(px), weight):
         label.setFont(ui_font(px, weight))
 
@@ -167,7 +167,7 @@ def make_note(text: str = "", *, kind: str = "dim") -> QLabel:
 
     Args:
         text: The initial text.
-        kind: Selects a rule of the style sheet: heading, dim, faint, warning or problem; "" for normal text.
+        kind: The style sheet variant (heading, dim, faint, warning or problem), or "" for normal text.
     """
     label = make_label(text, kind=kind)
     label.setWordWrap(True)
@@ -189,10 +189,10 @@ def show_text(label: QLabel, text: str) -> None:
 
 
 def _set_text(label: QLabel, text: str) -> None:
-    """Set the text, and update the layout only if its size changed.
+    """Set the label's text, triggering a relayout only if its size changes.
 
-    `QLabel.setText` always requests a layout, which goes up through all parents to the window and paints half of it
-    again, for each second of an age. Qt ignores the requests of hidden widgets.
+    `QLabel.setText` always requests a relayout, which propagates to the window and repaints half of it, once per second
+    for an elapsed time. Qt ignores such requests from hidden widgets, so the label is briefly marked as hidden.
     """
     if label.wordWrap() or label.isHidden():
         label.setText(text)
@@ -206,7 +206,7 @@ def _set_text(label: QLabel, text: str) -> None:
 
 
 def _layout_size(label: QLabel) -> tuple[int, int, int]:
-    """Return everything that affects the layout."""
+    """Return the label dimensions that affect its parent layout."""
     hint = label.sizeHint()
     minimum = label.minimumSizeHint()
     is_any_width = label.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Ignored
@@ -224,7 +224,7 @@ def show_kind(widget: QWidget, kind: str) -> None:
 
 
 def show_health(area: QWidget, level: Health) -> None:
-    """Colour `area`, and the labels and buttons in it, as the style sheet specifies for this health level."""
+    """Apply the style sheet colours for a health level to `area` and its labels and buttons."""
     _restyle(area, "health", level.value)
 
 
@@ -235,14 +235,14 @@ def _restyle(widget: QWidget, name: str, value: str) -> None:
 
 
 def show_tip(widget: QWidget, text: str) -> None:
-    """Set a tool tip that is shown as plain text."""
+    """Set a plain-text tooltip."""
     tip = plain_tip(text)
     if widget.toolTip() != tip:
         widget.setToolTip(tip)
 
 
 def _show_whole_line(widget: QWidget, before: str, line: str) -> str:
-    """Use this line as the tool tip, unless the widget has its own. Return the value for the next call."""
+    """Set the tooltip to `line` unless the widget has a custom tooltip. Return `before` for the next call."""
     if widget.toolTip() != before:
         return ""
     show_tip(widget, line)
@@ -250,12 +250,12 @@ def _show_whole_line(widget: QWidget, before: str, line: str) -> str:
 
 
 def plain_tip(text: str) -> str:
-    """Escape text from a server for a tool tip, where Qt could interpret it as markup."""
+    """Escape untrusted text for use in a tooltip, where Qt might interpret it as markup."""
     return f"<span>{html.escape(text).replace(chr(10), '<br>')}</span>" if "<" in text else text
 
 
 def show_dimmed(widget: QWidget, *, is_dimmed: bool) -> None:
-    """Dim a widget with all its children, because its values are about to be replaced; or show it normally."""
+    """Dim or undim a widget and its children. Dimming indicates that new values are loading."""
     effect = widget.findChild(QGraphicsOpacityEffect, options=Qt.FindChildOption.FindDirectChildrenOnly)
     if effect is not None:
         effect.setEnabled(is_dimmed)

@@ -1,22 +1,22 @@
-"""Rows and columns of widgets in one expression."""
+"""Helpers for box layouts and scroll areas."""
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QBoxLayout, QLayout, QScrollArea, QWidget
 
 Part = QWidget | QLayout | None
-"""None is empty space that stretches."""
+"""Item in a box layout. None adds a stretchable spacer."""
 Margins = tuple[int, int, int, int]
-"""Left, top, right and bottom, in pixels."""
+"""Left, top, right and bottom margins in pixels."""
 
 
 def hbox(*parts: Part, gap: int = 8, margins: Margins = (0, 0, 0, 0), grows: Part = None) -> QBoxLayout:
     """Return a horizontal layout.
 
     Args:
-        *parts: Widgets and layouts, from left to right. None is empty space that stretches.
+        *parts: Widgets and layouts, from left to right. None adds a stretchable spacer.
         gap: The distance between parts, in pixels.
         margins: Left, top, right and bottom, in pixels.
-        grows: The one of `parts` that gets the remaining width; by default the empty spaces do.
+        grows: The part that takes up the remaining width. Defaults to the spacers.
     """
     box = QBoxLayout(QBoxLayout.Direction.LeftToRight)
     return _filled(box, parts, gap, margins, grows)
@@ -26,10 +26,10 @@ def vbox(*parts: Part, gap: int = 0, margins: Margins = (0, 0, 0, 0), grows: Par
     """Return a vertical layout.
 
     Args:
-        *parts: Widgets and layouts, from top to bottom. None is empty space that stretches.
+        *parts: Widgets and layouts, from top to bottom. None adds a stretchable spacer.
         gap: The distance between parts, in pixels.
         margins: Left, top, right and bottom, in pixels.
-        grows: The one of `parts` that gets the remaining height; by default the empty spaces do.
+        grows: The part that takes up the remaining height. Defaults to the spacers.
     """
     box = QBoxLayout(QBoxLayout.Direction.TopToBottom)
     return _filled(box, parts, gap, margins, grows)
@@ -49,7 +49,7 @@ def _filled(box: QBoxLayout, parts: tuple[Part, ...], gap: int, margins: Margins
 
 
 def scroll_area(content: QWidget) -> QScrollArea:
-    """Return a transparent area that scrolls `content` vertically, and is no tab stop."""
+    """Wrap `content` in a transparent vertical scroll area that is not a tab stop."""
     content.setProperty("kind", "ground")
     area = QScrollArea()
     area.setWidgetResizable(True)

@@ -1,4 +1,4 @@
-"""What painted widgets share: lines of text, labels, simple graphs, and the environment of a cluster."""
+"""Helpers for measuring and drawing text, sparklines and environment labels in custom-painted widgets."""
 
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
@@ -32,17 +32,17 @@ def draw_text(
     """Draw one line of text.
 
     Args:
-        painter: Its font and pen are changed.
+        painter: The painter. Its font and pen are modified.
         x: The left end of the line.
-        middle: The y of its centre.
+        middle: The y coordinate of the line's centre.
         text: Plain text.
         colour: The colour of the text.
         px: The font size, as for `ui_font`.
         weight: The font weight.
-        width: The maximum width in pixels. A longer text ends with an ellipsis.
+        width: The maximum width in pixels. Longer text is elided.
 
     Returns:
-        The x of the right end of the text.
+        The x coordinate of the text's right edge.
     """
     font = ui_font(px, weight)
     metrics = QFontMetricsF(font)
@@ -61,7 +61,7 @@ def measure_text(text: str, px: int = BODY, weight: QFont.Weight = QFont.Weight.
 
 
 def fitting_size(text: str, width: float, *sizes_px: int, weight: QFont.Weight = QFont.Weight.Normal) -> int:
-    """Return the first font size in which a text fits; the last size if it fits in none.
+    """Return the first font size at which `text` fits, falling back to the last size.
 
     Args:
         text: One line of plain text.
@@ -73,7 +73,7 @@ def fitting_size(text: str, width: float, *sizes_px: int, weight: QFont.Weight =
 
 
 def fit_name(names: ShortNames, name: str, px: int, width: float, weight: QFont.Weight = SEMIBOLD) -> str:
-    """Return the short name of a member, cut so that it fits into `width`.
+    """Return a member's short name, truncated to fit `width`.
 
     Args:
         names: The short names of the cluster's members.
@@ -106,8 +106,8 @@ def draw_graph(
     """Draw a line graph without axes.
 
     Args:
-        painter: Its state is preserved.
-        area: The place of the graph.
+        painter: The painter. Its state is preserved.
+        area: The rectangle to draw in.
         samples: Pairs of time and value, oldest first. Samples outside `span` are skipped.
         breaks: The times of the samples that are not connected to the previous sample.
         span: The times at the left and the right edge, which must differ. Any unit will do, if all times share it.
@@ -142,12 +142,12 @@ def round_axis_top(value: float) -> float:
 
 
 def environment_colours(colour: str) -> tuple[QColor, QColor]:
-    """Return the user's background of an environment label, given as `#rrggbb`, and a text colour with contrast."""
+    """Return the background colour and a contrasting text colour for an environment label, given `#rrggbb`."""
     return QColor(colour), text_colour_on(QColor(colour))
 
 
 def is_production(environment: str) -> bool:
-    """Return whether an environment label means production, which is drawn filled."""
+    """Return whether an environment label denotes production."""
     return environment.strip().upper().startswith(_PRODUCTION)
 
 
@@ -155,13 +155,13 @@ def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme) ->
     """Draw the environment label of a cluster: filled for production, otherwise outlined.
 
     Args:
-        painter: Its state is preserved.
+        painter: The painter. Its state is preserved.
         at: The left end of the label, at its vertical centre.
         word: The environment, such as PROD; "" draws nothing.
         theme: Supplies the colours.
 
     Returns:
-        The x of the right end of the label.
+        The x coordinate of the label's right edge.
     """
     if not word:
         return at.x()

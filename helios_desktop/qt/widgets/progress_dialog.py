@@ -1,4 +1,4 @@
-"""Runs a job in a thread, and shows a dialog that can cancel it if it takes a while."""
+"""Cancellable progress dialog for long-running background jobs."""
 
 from collections.abc import Callable
 from typing import Final, TypeVar
@@ -17,11 +17,11 @@ _STEPS: Final = 1_000
 
 
 class ProgressDialog(ModalDialog):
-    """A progress bar and *Cancel* for one job, started with `run`. Closing the dialog cancels the job.
+    """Dialog with a progress bar and *Cancel* button for one job, started with `run`. Closing it cancels the job.
 
     Args:
-        title: The text of the title bar, such as "Opening the recording".
-        parent: A widget of the window that the dialog blocks.
+        title: The dialog title, such as "Opening the recording".
+        parent: The parent widget, whose window is blocked.
     """
 
     def __init__(self, title: str, parent: QWidget) -> None:
@@ -51,8 +51,8 @@ class ProgressDialog(ModalDialog):
         Cancelling only asks `work` to stop. Exceptions from `work` propagate.
 
         Args:
-            work: Is given a function to call with its progress from 0 to 1.
-            should_stop: Returns whether to stop for another reason than *Cancel*.
+            work: The job. Receives a callback for reporting progress from 0 to 1.
+            should_stop: Returns whether to stop for a reason other than *Cancel*.
         """
         timer = QTimer(self, singleShot=True)
         timer.timeout.connect(self.open)
