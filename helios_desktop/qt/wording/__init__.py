@@ -1,1 +1,1 @@
-"""Texts that several widgets show. No widgets here."""
+"""Text formatting helpers shared by several widgets."""

@@ -1,4 +1,4 @@
-"""How connections and the recording are described, and which connection problem is shown."""
+"""Format connection and recording status, and select the connection problem to display."""
 
 import math
 from collections.abc import Iterable
@@ -26,20 +26,20 @@ from helios_protocol.topics import Topic
 
 
 def observer_title(observer: ObserverState) -> str:
-    """Return the title of a gateway, such as `gw1:8443 (node-1)`, or only its name if the node adds nothing."""
+    """Return a gateway's title, such as `gw1:8443 (node-1)`, omitting the node if it is unknown or redundant."""
     if observer.node is None or observer.node == observer.name:
         return observer.name
     return f"{observer.name} ({observer.node})"
 
 
 def title_of(name: str, state: ClusterState) -> str:
-    """Return a title such as `gw1:8443 (node-1)` for a key of `state.observers`; `name` itself for an unknown key."""
+    """Return the title of the observer `name`, such as `gw1:8443 (node-1)`, or just `name` if it is unknown."""
     observer = state.observers.get(name)
     return name if observer is None else observer_title(observer)
 
 
 def gateways_text(saved_cluster: SavedCluster) -> str:
-    """Return the only address of a saved cluster, or a short name for several. Invalid addresses raise no error."""
+    """Return a saved cluster's address, or a short name if it has several. Tolerates invalid addresses."""
     first, *others = saved_cluster.addresses
     if not others:
         return first
@@ -55,12 +55,12 @@ _NEED_SIGN_IN: Final = frozenset(
 
 
 class ConnectionText(Struct, frozen=True, gc=False):
-    """The state of all connections, described by the worst of them.
+    """Summary of a cluster's connections, based on the worst connection.
 
     Attributes:
         level: The severity of the worst connection's state.
-        text: That state in words, such as `Live`.
-        worst: The worst connection; None if there are no connections.
+        text: The worst connection's status text, such as `Live`.
+        worst: The worst connection, or None if there are no connections.
         live: The number of connections that are live without a problem.
         total: The number of `ClusterState.active_observers`.
     """
@@ -73,7 +73,7 @@ class ConnectionText(Struct, frozen=True, gc=False):
 
     @property
     def live_text(self) -> str:
-        """How many connections are live, such as `2 of 3 live`; "" if all are, or if there is only one."""
+        """The live connection count, such as `2 of 3 live`, or "" if all are live or there is only one."""
         if self.total < 2 or self.live == self.total:
             return ""
         return f"{self.live} of {self.total} live"
@@ -95,10 +95,11 @@ def connection_summary(state: ClusterState, now_ns: EpochNs) -> ConnectionText:
 
 
 def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
-    """Return severity and text, such as `Connecting`, of a connection's state at `now_ns`."""
+    """Return the severity and status text, such as `Connecting`, of a connection at `now_ns`."""
     match observer.connection.phase:
         case Phase.IDLE:
-            # No connection reports this phase. It stands in for one that a checkpoint of another version lacks.
+            # Connections never report this phase. It is the placeholder when a checkpoint from another version has
+            # none.
             return Health.UNKNOWN, "Connecting" if observer.connection.changed is None else "Connection unknown"
         case Phase.CLOSED:
             return Health.UNKNOWN, "Disconnected"
@@ -119,7 +120,7 @@ def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
 
 
 def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
-    """Return the cause of a connection's problem at `now_ns`, which `explain` puts into words.
+    """Return the cause of a connection's problem at `now_ns`. Use `explain` to format it.
 
     The result is `Cause.NONE` if the connection works, is closed or is being opened, and also if it is open but the
     gateway no longer responds at all.
@@ -132,7 +133,7 @@ def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
         case Phase.LIVE if observer.is_late:
             return Cause.SLOW_LINK
         case Phase.LIVE:
-            # The causes of silence imply that the gateway still answers pings.
+            # The missing-status causes all imply that the gateway still answers pings.
             if _is_unresponsive(observer, now_ns):
                 return Cause.NONE
             cause = missing_status_cause(observer, now_ns)
@@ -155,7 +156,7 @@ def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
 
     Args:
         observer: The state of the connection to one server.
-        now_ns: The shown time.
+        now_ns: The time at which to evaluate staleness.
     """
     subscription = observer.traffic.topics[Topic.STATUS]
     if now_ns - subscription.resumed_ns <= observer.stale_after_ns:
@@ -173,22 +174,22 @@ def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
 
 
 def awaits_first_status(observer: ObserverState) -> bool:
-    """Whether the connection is open, and the first status has not arrived yet."""
+    """Return whether the connection is open and still waiting for its first status."""
     is_due = observer.traffic.topics[Topic.STATUS].requested and not is_reported_down(observer)
     return observer.connection.phase is Phase.LIVE and observer.report.status is None and is_due
 
 
 def is_connecting(observer: ObserverState) -> bool:
-    """Whether a connection attempt is in progress."""
+    """Return whether a connection attempt is in progress."""
     return observer.connection.phase in {Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING}
 
 
 def connection_rank(observer: ObserverState, now_ns: EpochNs) -> int:
-    """Return how bad the state of a connection is, as a sort key from 0 (live without a problem) to 6 (worst).
+    """Rank a connection's state by severity, from 0 (live and healthy) to 6 (worst).
 
     Args:
         observer: The state of the connection to one server.
-        now_ns: The time at which staleness is judged.
+        now_ns: The time at which staleness is evaluated.
     """
     match observer.connection.phase:
         case Phase.REJECTED:
@@ -209,7 +210,7 @@ def connection_rank(observer: ObserverState, now_ns: EpochNs) -> int:
 def _open_connection_rank(observer: ObserverState, now_ns: int) -> int:
     cause = cause_of(observer, now_ns)
     if cause is Cause.STATUS_TIMED_OUT and observer.report.status is None:
-        return 6  # it says more about an outage than the members that refuse connections
+        return 6  # more informative during an outage than a refused connection
     if cause in {Cause.RAFT_NOT_ENABLED, Cause.NO_STATUS, Cause.STATUS_TIMED_OUT}:
         return 3
     if cause is not Cause.NONE or is_stale(observer, now_ns):
@@ -218,7 +219,7 @@ def _open_connection_rank(observer: ObserverState, now_ns: int) -> int:
 
 
 def _is_unresponsive(observer: ObserverState, now_ns: int) -> bool:
-    """Whether not even responses to pings arrive."""
+    """Return whether the connection has gone completely silent, including ping responses."""
     last_report_ns = observer.connection.opened_ns if observer.traffic.last_ns is None else observer.traffic.last_ns
     return last_report_ns is not None and now_ns - last_report_ns > STALE_AFTER_NS
 
@@ -280,7 +281,7 @@ def _rejected_text(cause: Cause) -> str:
 
 
 def recording_text(source: ClusterSource) -> str:
-    """Return how much is recorded and where, or why nothing is."""
+    """Describe the recording's size and location, or the reason nothing is being recorded."""
     status = source.recording
     path = source.recording_path
     if status is None or path is None:
@@ -293,7 +294,7 @@ def recording_text(source: ClusterSource) -> str:
 
 
 def set_aside_text(aside: Path, *, had_earlier_format: bool) -> str:
-    """Return the message about a journal that could not be continued.
+    """Return the message shown when an unusable journal has been moved aside and replaced.
 
     Args:
         aside: The path to which the journal was moved.
@@ -311,13 +312,13 @@ def set_aside_text(aside: Path, *, had_earlier_format: bool) -> str:
 
 
 class ConnectionProblem(Struct, frozen=True, gc=False):
-    """A problem of one connection, for the banner and the headline.
+    """A connection problem to display in the banner or headline.
 
     Attributes:
         observer: The affected connection.
-        cause: What went wrong.
-        detail: The text of the error; "" for none.
-        is_shared: All connections have a problem with this cause.
+        cause: The failure category.
+        detail: The error text, or "".
+        is_shared: Whether all connections are failing with the same cause.
         diagnosis: A more specific reason, if one is known.
     """
 
@@ -334,22 +335,22 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
 
     @property
     def summary(self) -> str:
-        """A summary of the failure for the user. Unless `is_shared`, it begins with the server's title."""
+        """A user-facing failure summary, prefixed with the server's title unless `is_shared` is set."""
         summary = explain(self.cause, self.detail, self.observer.server, self.diagnosis).summary
         return summary if self.is_shared else f"{observer_title(self.observer)}: {summary}"
 
     @property
     def title(self) -> str:
-        """The first words of the summary, such as `Connection refused`."""
+        """A short title for the failure, such as `Connection refused`."""
         return explain(self.cause, "", self.observer.server, self.diagnosis).summary.partition(":")[0].rstrip(".")
 
     @property
     def next_step(self) -> str:
-        """What to do about it; "" for nothing."""
+        """The suggested fix, or "" if there is none."""
         return explain(self.cause, self.detail, self.observer.server, self.diagnosis).next_step
 
     def countdown(self, now_ns: EpochNs) -> str:
-        """Return the wait for the next retry, such as `Attempt 3 in 12 s`; "" if no retry is scheduled.
+        """Format the time until the next retry, such as `Attempt 3 in 12 s`, or return "" if none is scheduled.
 
         Args:
             now_ns: The time to count from.
@@ -361,7 +362,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
 
 
 class ProblemTracker:
-    """Picks the connection problem to show for one cluster. Keep one instance, and call `update` on each refresh.
+    """Tracker that selects the connection problem to display. Keep one per cluster and call `update` on each refresh.
 
     It remembers why each connection last failed, so that the problem stays visible during a retry.
     """
@@ -371,13 +372,13 @@ class ProblemTracker:
         self._last_worst = ""
 
     def update(self, observers: Iterable[ObserverState], now_ns: EpochNs) -> ConnectionProblem | None:
-        """Remember the current failures, and return the worst problem; None if no connection has a problem.
+        """Record the current failures and return the worst problem, or None if there is none.
 
-        Of equally severe problems, the one that the previous call returned is preferred.
+        Ties are broken in favour of the previously returned problem.
 
         Args:
-            observers: All connections of one cluster. Connections that are left out are forgotten.
-            now_ns: The time at which the connections are judged.
+            observers: All of the cluster's connections. State for omitted connections is discarded.
+            now_ns: The time at which to evaluate the connections.
         """
         by_name = {observer.name: observer for observer in observers}
         failures = {name: self._failure_of(observer, now_ns) for name, observer in by_name.items()}
@@ -399,15 +400,16 @@ class ProblemTracker:
         if cause is not observer.connection.cause:
             return Failure(cause)
 
-        # While the connection works in part, the detail is only in "Copy details".
+        # While polling, the connection partly works, so the detail appears only in "Copy details".
         detail = "" if observer.connection.phase is Phase.POLLING else observer.connection.detail
         return Failure(cause, detail, diagnosis=observer.connection.diagnosis)
 
 
 def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
-    """Return the level that colours a cluster.
+    """Return the health level used to colour a cluster in the GUI.
 
-    Unknown health is a problem if all connections fail, but not if the monitor sees only a part, which works.
+    Unknown health is shown as a problem if all connections are failing, but not if the monitor sees only part of the
+    cluster and that part is working.
     """
     if health.is_partial:
         return Health.HEALTHY
@@ -429,20 +431,20 @@ def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
 
 
 def warning_text(state: ClusterState, now_ns: int) -> str:
-    """Return a sentence about a large rise in latency while it lasts, and one about a server's latest error; or ""."""
+    """Return a warning about any ongoing latency spike and the latest server error, or "" if there is neither."""
     observers = state.active_observers
     rises = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
     if any(incident.topic == HEALTH for incident in state.open_incidents):
-        rises = [rise for rise in rises if not rise.peer]  # the fault says more, as in the timeline
+        rises = [rise for rise in rises if not rise.peer]  # the fault takes precedence, as in the timeline
     sentences = [f"{rises[0].summary('')}."] if rises else []
 
-    lost_nodes = {node for node, member in state.health.members.items() if member.is_lost}  # their cards have the error
+    lost_nodes = {node for node, member in state.health.members.items() if member.is_lost}  # their cards show the error
     errors = []
     for observer in observers:
         error = observer.error
         if error is None or observer.node in lost_nodes:
             continue
-        # If the error took the place of a status, the next status begins a new steady period.
+        # If the error was sent instead of a status, the next status starts a new steady period.
         is_recent = error.at_ns > max(now_ns - 60 * NS, observer.freshness.steady_ns or 0)
         if is_recent or observer.has_error_for_status(now_ns):
             text = f"{observer_title(observer)} reported an error: {error.value.removesuffix('.')}."

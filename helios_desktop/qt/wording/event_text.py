@@ -1,4 +1,4 @@
-"""How an event is described: its severity, its source, and when it happened."""
+"""Format an event's severity, source and timing for display."""
 
 from PySide6.QtGui import QColor
 
@@ -20,7 +20,7 @@ def severity_name(severity: Severity) -> str:
 def incident_symbol(incident: Incident) -> str:
     """Return the name of an incident's symbol in `icons.SHAPES`.
 
-    Below the severity of a warning, the name is "star" if there is a new leader, otherwise "dot". From a warning on,
+    Below warning severity, the name is "star" if there is a new leader, otherwise "dot". At warning or above,
     it is "cross" if the incident is critical or voters were lost, otherwise "warning".
     """
     if incident.severity < Severity.WARNING:
@@ -35,7 +35,7 @@ def lasting_colour(symbol: str, theme: Theme) -> QColor:
 
 
 def origin_text(event: Event, server: str) -> str:
-    """Return a sentence about how an event was inferred or confirmed; "" if it was only reported.
+    """Describe how an event was inferred or confirmed, or return "" if it was only reported.
 
     Args:
         event: The event with its evidence.
@@ -51,7 +51,7 @@ def origin_text(event: Event, server: str) -> str:
 
 
 def happened_text(event: Event, style: TimeStyle) -> str:
-    """Return a sentence about when an inferred event happened, such as "It happened between … and …".
+    """Describe when an inferred event happened, such as "It happened between … and …".
 
     The result is "" for an event that a server reported, unless the event has an `after_ns`.
     """
@@ -66,7 +66,7 @@ def happened_text(event: Event, style: TimeStyle) -> str:
 
 
 def evidence_text(observation: Observation) -> str:
-    """Return a short label for an observation: its message type, its REST or log source, or words like `connection`."""
+    """Return a short label for an observation: its message type, its REST or log source, or a generic description."""
     match observation.kind:
         case Kind.FRAME:
             return read_frame(observation.text).type or "message"

@@ -1,4 +1,4 @@
-"""Explains why a graph is empty, and what to do about it. Pure functions of the state."""
+"""Placeholder messages that explain why a graph is empty. Performs no I/O."""
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.graphs.definitions import GraphDefinition
@@ -16,12 +16,12 @@ from helios_protocol.topics import Topic
 
 
 def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: EpochNs) -> str:
-    """Return the sentence to show in an empty graph: why it has no data, and what to do.
+    """Return a message that explains why a graph has no data and what to do about it.
 
     Args:
-        graph: Supplies its topic, and its own reason in case the connections work.
-        state: Supplies the connections and their subscriptions.
-        now_ns: The shown time, at which the connections are judged.
+        graph: The graph, which provides its topic and a fallback message for when the connections are working.
+        state: The cluster state, with its connections and subscriptions.
+        now_ns: The displayed time, at which the connections are evaluated.
     """
     if state.watches_only_removed:
         return "No data: no present member is watched."
@@ -44,7 +44,7 @@ def graph_placeholder(graph: GraphDefinition, state: ClusterState, now_ns: Epoch
 
 
 def _waiting_text(observer: ObserverState, now_ns: int) -> str:
-    """Return what an open connection without a status is waiting for."""
+    """Explain why an open connection has not delivered a status yet, or return "" if the reason is unknown."""
     gateway = observer_title(observer)
     cause = cause_of(observer, now_ns)
     if observer.connection.phase is Phase.SYNCING:
