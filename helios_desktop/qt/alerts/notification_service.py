@@ -120,7 +120,7 @@ class NotificationService:
             except Exception as error:
                 await self.close()
                 reason = _REASONS.get(type(error)) or str(error) or type(error).__name__
-                raise NoServiceError(f"This desktop shows no notifications: {reason}") from error
+                raise NoServiceError(f"Desktop notifications are unavailable: {reason}") from error
 
     def _handle_signal(self, message: Message) -> None:
         """Handle the D-Bus signals for clicked and closed notifications."""

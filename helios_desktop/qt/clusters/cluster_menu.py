@@ -84,7 +84,9 @@ class ClusterMenu:
                 run=self._navigator.show_start_page,
                 place=MenuSection.SAVED,
                 keys="Ctrl+Shift+S",
-                needs=lambda context: "They are on this page." if context.is_start_page else "",
+                needs=lambda context: (
+                    "The saved clusters are already listed on this page." if context.is_start_page else ""
+                ),
                 synonyms="edit remove delete duplicate start page",
             ),
         )

@@ -65,7 +65,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     except AddressError as error:
         raise TargetError("address", str(error)) from None
     if saved_cluster.metrics_port > MAX_PORT:
-        raise TargetError("metrics_port", f"Invalid port: leave it out, or use one up to {MAX_PORT}.")
+        raise TargetError("metrics_port", f"Invalid port: leave it blank, or enter a number up to {MAX_PORT}.")
 
     plain_hosts = unencrypted_hosts(addresses)
     if plain_hosts and not (credentials.is_anonymous or saved_cluster.allows_plain_text):
@@ -74,7 +74,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     token = credentials.token
     if not (token.isascii() and token.isprintable() and " " not in token):
         raise TargetError(
-            "token", "Invalid token: it contains a character that tokens cannot have. Copy it again, as one line."
+            "token", "Invalid token: it contains a character that is not allowed. Copy it again as a single line."
         )
 
     try:
@@ -154,7 +154,7 @@ def unencrypted_hosts(addresses: Iterable[Address]) -> list[str]:
 
 def plain_text_warning(host: str) -> str:
     """Return a warning that credentials would be sent to `host` unencrypted."""
-    return f"Your login would be sent to {host} unencrypted. Use https://, or allow that."
+    return f"Your login would be sent to {host} unencrypted. Use https://, or allow an unencrypted connection."
 
 
 def missing_gateways(monitor: Monitor) -> dict[str, str]:

@@ -120,7 +120,7 @@ class ConnectController:
             "Com&pare data of all members…",
             self.compare_data,
             MenuSection.CONNECTION,
-            tip="Each member reads its whole database for that.",
+            tip="Each member reads its whole database to compute a hash.",
             needs=needs_data_hashes,
             synonyms="hash corrupt corruption checksum inconsistent",
             is_for_etcd=True,
@@ -184,7 +184,7 @@ class ConnectController:
     def save_as_new(self) -> None:
         """Prompt for a name and open the current cluster's addresses as a new cluster with an empty history."""
         if (monitor := self._navigator.live) is not None:
-            reason = "Give this cluster a name of its own. It then begins an empty history."
+            reason = "Enter a new name for this cluster. It will start with an empty history."
             self._start(partial(self._ask_and_connect, unsaved_cluster(monitor.config), reason, begins_history=True))
 
     def reconnect(self) -> None:

@@ -544,7 +544,7 @@ def pretty(text: str) -> str:
                 shown = msgspec.json.format(text, indent=2)
     if len(shown) <= MAX_CHARACTERS:
         return shown
-    return shown[:MAX_CHARACTERS] + "\n… cut. “Copy message” copies all of it."
+    return shown[:MAX_CHARACTERS] + "\n… truncated. “Copy message” copies the full text."
 
 
 def short_time(at_ns: EpochNs | None, now_ns: EpochNs, times: TimeStyle) -> str:

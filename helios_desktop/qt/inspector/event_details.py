@@ -217,7 +217,7 @@ class EventDetails(DetailsPage):
 
         incidents = section("During", self._during(row.at_ns))
         if view.nav_state.origin is not None:
-            return head + section("The message as it arrived", self._message_text(self._message)) + incidents
+            return head + section("Raw message", self._message_text(self._message)) + incidents
         if (event := self._event) is None:
             return head + incidents
 
@@ -226,7 +226,7 @@ class EventDetails(DetailsPage):
         return "".join(
             (
                 head,
-                section("The message as it arrived", self._message_text(event.observation) if is_message else ""),
+                section("Raw message", self._message_text(event.observation) if is_message else ""),
                 incidents,
                 section("What it means", paragraph("", meaning)),
                 section("What to do", steps(self._advice(event))),
@@ -307,7 +307,7 @@ class EventDetails(DetailsPage):
             link, below = self.message(key, observation.text)
             rows.append(DetailLine(node, evidence_text(observation), right=at, link=link, below=below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
-        rows.append(DetailLine("JSON", "The event as in exports", link=link, below=below))
+        rows.append(DetailLine("JSON", "Event in export format", link=link, below=below))
 
         sentences = " ".join(filter(None, (origin_text(event, view.latest.server), happened_text(event, view.times))))
         return [paragraph("", sentences) if sentences else "", lines(rows, 80)]

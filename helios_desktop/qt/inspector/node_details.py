@@ -109,7 +109,7 @@ class NodeDetails(DetailsPage):
                 section("Connection test", lines([_test_line(result) for result in self._results], 120)),
                 shorten(section(f"Reports about {node.id}", reports)),
                 shorten(self._comparison(node)),
-                section("Latency of its RPCs", lines(list(_latencies(self._report(node), now_ns)), 120)),
+                section("RPC latency", lines(list(_latencies(self._report(node), now_ns)), 120)),
                 section("Custom metrics", lines(list(_metrics(state, node.id, now_ns)), 120)),
                 shorten(section("Connection from this machine", self._connection(node))),
                 section("Addresses", self._addresses(node)),
@@ -337,7 +337,7 @@ def _metrics(state: ClusterState, node: str, now_ns: int) -> Iterator[DetailLine
 
     omitted_count = len(table.value.metrics) - _MAX_METRICS
     if omitted_count > 0:
-        yield DetailLine(f"{count_text(omitted_count)} more", "", "They are in the list Custom metrics.")
+        yield DetailLine(f"{count_text(omitted_count)} more", "", "See the Custom metrics list.")
 
 
 def _age_if_old(at_ns: int, now_ns: int) -> str:

@@ -104,7 +104,7 @@ class NotesDialog(Dialog):
                 self.whole, f"{date_time_text(note.at_ns, self._style, digits=9, with_zone=True)}\n{note.text}".strip()
             )
         elif self.model.rows:
-            show_text(self.whole, "Press Enter to show the selected one on the timeline.")
+            show_text(self.whole, "Press Enter to show the selected note on the timeline.")
         else:
             show_text(self.whole, "No notes yet. To add one, choose “Add a note” in the Go menu.")
 

@@ -141,7 +141,7 @@ class SettingsDialog(ModalDialog):
             problem = str(error)
         else:
             if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path))):
-                problem = f"Cannot open {path}: no program is set for this file type. Open it in an editor."
+                problem = f"Cannot open {path}: no application is associated with this file type. Open it in an editor."
         if problem:
             show_text(self.problems, problem)
             self.problems.show()

@@ -83,7 +83,7 @@ class Banner(QFrame):
         self.go_to = ToolButton("Show", kind="filled")
         self.addresses = GatewayField()
         self.add = ToolButton("Add", kind="filled")
-        self.drop = ToolButton("Drop its address", kind="filled")
+        self.drop = ToolButton("Remove address", kind="filled")
         self.save_as_new = ToolButton("Save as a new cluster…", kind="filled")
         self.copy = ToolButton("Copy details", kind="filled")
         self.open_file = ToolButton("Open", kind="filled")
@@ -169,7 +169,7 @@ class Banner(QFrame):
             return
 
         if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path.absolute()))):
-            self._error = f"Cannot open {path}: no program is set for this file type."
+            self._error = f"Cannot open {path}: no application is associated with this file type."
         self._hide_confirmation()
 
     def _on_source_changed(self) -> None:

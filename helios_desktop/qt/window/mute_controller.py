@@ -41,7 +41,7 @@ class MuteController:
                 title=f"Mute alerts for &{plural(hours, 'hour')}",
                 run=partial(self._mute, hours),
                 place=MenuSection.ALERTS,
-                tip="Hold back this program's notifications about this cluster. Monitoring continues.",
+                tip="Mute this app's notifications for the cluster. Monitoring continues.",
                 needs=needs_connection,
                 synonyms="silence snooze maintenance downtime notifications",
             )

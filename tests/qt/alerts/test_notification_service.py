@@ -78,7 +78,7 @@ async def test_notification_replaces_the_previous_one_and_a_click_reports_its_ke
 @needs_bus
 async def test_missing_notification_service_is_shown_and_a_later_one_is_found(bus: str) -> None:
     service = NotificationService("helios-desktop", ICON, lambda key: None)
-    with pytest.raises(NoServiceError, match="notifications: The name org"):
+    with pytest.raises(NoServiceError, match="unavailable: The name org"):
         await service.connect()
     async with notification_daemon(bus) as daemon:
         await service.show("leader", LOST)
@@ -141,5 +141,5 @@ async def test_missing_session_bus_is_reported(
     for address, reason in ((None, ": D-Bus is not running"), ("tcp:host=localhost", ""), ("nonsense", "")):
         if address is not None:
             monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", address)
-        with pytest.raises(NoServiceError, match=f"shows no notifications{reason}"):
+        with pytest.raises(NoServiceError, match=f"notifications are unavailable{reason}"):
             await service.show("leader", LOST)

@@ -158,7 +158,7 @@ def test_json_is_indented_with_its_digits_and_long_text_is_cut() -> None:
     assert pretty(nested) == nested
     cut = pretty("x" * (MAX_CHARACTERS + 5))
     assert len(cut) < MAX_CHARACTERS + 100
-    assert "cut" in cut
+    assert "truncated" in cut
 
 
 @pytest.mark.slow

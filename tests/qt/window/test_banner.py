@@ -262,7 +262,7 @@ def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> N
         fake.wait(5)
     banner = banner_of(qtbot, fake)
     assert banner.text == "node3 is no longer in the cluster. Helios Desktop still connects to node3:8080."
-    assert offered(banner) == ["Drop its address", "Edit connection…", "Dismiss"]
+    assert offered(banner) == ["Remove address", "Edit connection…", "Dismiss"]
 
 
 def test_notice_about_another_cluster_is_dismissed_until_the_members_change_again(

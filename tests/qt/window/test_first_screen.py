@@ -199,7 +199,7 @@ async def test_count_of_messages_not_understood_leads_to_one_and_its_reason(
     settle(window)
     assert window.panels.header.live.text().endswith("1 message not understood")
     user.click(window.panels.header.live)
-    why, message = window.panels.inspector.text.plain_text.split("The message as it arrived")
+    why, message = window.panels.inspector.text.plain_text.split("Raw message")
     assert reason in why
     assert '"blue"' in message
     assert window.panels.inspector.origin.text().startswith("From node1 at")
