@@ -1,5 +1,5 @@
-"""The rules that a Helios cluster can trigger: one file per rule, in a folder per subject. Plugins add their own.
+"""Built-in diagnostic rules, one per module and grouped by subject. Plugins can add their own.
 
-`rule.py` says how a rule is declared, `context.py` what it can read, and `catalog.py` finds all of them. `adviser.py`
-completes their advice for a kind of cluster. The other files here are helpers that several folders use.
+`rule.py` defines the `Rule` type, `context.py` defines its input, and `catalog.py` discovers the rules. `adviser.py`
+adapts their advice to the cluster type. The remaining modules are shared helpers.
 """

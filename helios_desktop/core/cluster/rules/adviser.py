@@ -1,4 +1,4 @@
-"""The part of advice that depends on the kind of cluster."""
+"""Extension point for troubleshooting advice that depends on the cluster type."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final
@@ -12,10 +12,10 @@ from helios_desktop.core.model.text_utils import members_text
 
 
 class Adviser:
-    """Supplies the parts of advice that depend on the kind of cluster: commands, links and hints about metrics.
+    """Provider of troubleshooting commands, links and metric hints for a cluster type.
 
-    A plugin passes an instance of a subclass as `Plugin.adviser`. This base class suits a cluster without a command
-    line tool, instructions or measurements, like Helios.
+    Plugins subclass this and pass an instance as `Plugin.adviser`. The base class suits clusters such as Helios that
+    have no CLI tool, runbooks or measurements.
     """
 
     def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
@@ -24,9 +24,9 @@ class Adviser:
         Args:
             steps: Steps whose commands are still templates.
             state: Supplies the addresses of the members.
-            nodes: The affected members, if any. The commands are for the first.
-            period: The options of journalctl that select the time of the incident. They replace `{period}` as they are,
-                so they must be quoted for a shell.
+            nodes: The affected members, if any. Commands target the first one.
+            period: The journalctl options that select the incident's time range. Substituted verbatim for `{period}`,
+                so they must already be shell-quoted.
         """
         node = nodes[0] if nodes else ""
         arguments = address_arguments(state, node) | {"period": period}
@@ -38,7 +38,7 @@ class Adviser:
         return [step._replace(command=command(step.command), link=self.url(step.link)) for step in steps]
 
     def url(self, _link: str, /) -> str:
-        """Return the URL of the instructions for an advice step. The base class returns "", for no URL.
+        """Return the documentation URL for an advice step, or "" if there is none (the default).
 
         Args:
             _link: The `Step.link`: a `Procedure`, or a URL from a plugin's rule.
@@ -46,7 +46,7 @@ class Adviser:
         return ""
 
     def blind_spot(self, evidence: Evidence, /) -> str:
-        """Return a text for the user about what cannot be monitored, for `ClusterHealth.blind_spot`; "" for nothing."""
+        """Describe what cannot be monitored, for `ClusterHealth.blind_spot`. Return "" if nothing is missing."""
         if evidence.has_peer_reports:
             return ""
         named = {observer.node for observer in evidence.state.observers.values()}
@@ -59,25 +59,25 @@ class Adviser:
         )
 
     def missing_metrics(self) -> str:
-        """Return advice for the user about a server that sends a status, but no measurements; "" if there is none."""
+        """Return advice for a server that reports its status but no metrics, or "" if there is none."""
         return ""
 
     def missing_status(self, _report: MemberReport, /) -> str:
-        """Return a diagnosis and advice for a server that sends measurements, but no status.
+        """Return a diagnosis and advice for a server that reports metrics but no status.
 
-        The result is "" if the server's report shows no reason, and always in this base class.
+        Return "" if the report shows no cause. The base implementation always does.
         """
         return ""
 
     def forecast(self, _report: MemberReport, /) -> str:
-        """Return when the database is full, as a phrase such as `full in 3 h`; "" if it does not keep growing."""
+        """Forecast when the database will be full, such as `full in 3 h`. Return "" if it is not growing steadily."""
         return ""
 
 
 ADVISERS: Final[dict[str, Adviser]] = {}
-"""These are the advisers of the plugins, by the name of a source."""
+"""Plugin advisers, by source name."""
 
 
 def adviser_of(observers: Iterable[ObserverState]) -> Adviser:
-    """Return the adviser of the first observer whose source is in `ADVISERS`; otherwise a plain `Adviser`."""
+    """Return the adviser of the first observer whose source is in `ADVISERS`, or a default `Adviser`."""
     return next((ADVISERS[observer.source] for observer in observers if observer.source in ADVISERS), Adviser())

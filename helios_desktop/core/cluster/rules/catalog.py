@@ -1,4 +1,4 @@
-"""All rules. A new file with a `RULE`, in any folder here or of a plugin's rules, is found by itself."""
+"""Rule registry. Modules that define `RULE` in this package or a plugin's rule package are found automatically."""
 
 from collections.abc import Sequence
 from importlib import import_module
@@ -11,15 +11,15 @@ from helios_desktop.core.cluster.rules.adviser import ADVISERS
 from helios_desktop.core.cluster.rules.rule import Graph, Rule
 
 MODULES: Final[dict[str, ModuleType]] = {}
-"""This maps the name of each rule to its file. Its docstring says when the rule fires."""
+"""Rule modules, by rule name. Each module's docstring is published as the rule's description."""
 RULES: Final[dict[str, Rule]] = {}
-"""These are the rules by name, in the order of their ranks, and then of their folders and files."""
+"""Rules by name, ordered by rank, then by package and module name."""
 GRAPHS: Final[dict[str, Graph]] = {}
-"""These are the graphs that rules declare, by key, in the same order."""
+"""Graphs declared by rules, by key, in rule order."""
 
 
 def add_rules(package: ModuleType) -> None:
-    """Import all modules below a package, and register each `RULE`. A rule replaces an earlier one of its name."""
+    """Import a package recursively and register each `RULE`, replacing any existing rule with the same name."""
     for module_info in walk_packages(package.__path__, f"{package.__name__}."):
         if module_info.name == __name__:
             continue
@@ -44,6 +44,6 @@ _COMMON_RULES: Final = tuple(RULES.values())
 def rules_for(source: str) -> Sequence[Rule]:
     """Return the rules to evaluate for a source, such as `ClusterState.source`.
 
-    A source in `ADVISERS` gets all registered rules. Any other source, such as Helios, gets no rules of plugins.
+    A source in `ADVISERS` gets all registered rules. Any other source, such as Helios, only gets the built-in rules.
     """
     return tuple(RULES.values()) if source in ADVISERS else _COMMON_RULES

@@ -1,6 +1,6 @@
-"""Builds the commands of advice, for a POSIX shell.
+"""Build the POSIX shell commands suggested in troubleshooting advice.
 
-Each value in them is checked when it is shown: the state can come from the checkpoint of a stranger's recording.
+Values are validated at display time, because the state may come from a checkpoint in an untrusted recording.
 """
 
 import re
@@ -17,7 +17,7 @@ PLAIN_HOST: Final = re.compile(r"[\w:][\w.:-]*", re.ASCII)
 
 
 def host_of(state: ClusterState, node: str) -> str:
-    """Return the host, without a port, of the member with the ID `node`; "" if it is unknown or a wildcard."""
+    """Return a member's host without the port, or "" if it is unknown or a wildcard."""
     address = state.members[node].address if node in state.members else ""
     host = address.rpartition("://")[2].rpartition(":")[0].strip("[]")
     return "" if host in WILDCARD_HOSTS else host
@@ -39,7 +39,7 @@ def address_arguments(state: ClusterState, node: str) -> dict[str, str]:
 
 
 def fill(template: str, arguments: Mapping[str, str]) -> str:
-    """Return a `Step.command` with its placeholders filled in, and without `ON_HOST`; "" if a value is missing.
+    """Fill in a `Step.command` template and strip its `ON_HOST` prefix. Return "" if a value is missing.
 
     Args:
         template: The command with placeholders such as `{host}`.
@@ -52,7 +52,7 @@ def fill(template: str, arguments: Mapping[str, str]) -> str:
 
 
 def on_host(command: str, state: ClusterState, node: str) -> str:
-    """Return a shell command line that runs `command` on the machine of the member `node`, through ssh.
+    """Wrap `command` in an ssh invocation that runs it on the member's host.
 
     The command is returned unchanged if it is empty, or if the host is unknown, local or not safe for a shell.
     """

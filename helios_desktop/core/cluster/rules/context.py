@@ -1,4 +1,4 @@
-"""What a rule may read: the valid reports, and the answers that the view has already given."""
+"""Read-only input passed to every diagnostic rule."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -13,20 +13,25 @@ from helios_desktop.core.model.incident import FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 KEEP_FIRING_NS: Final = 8 * NS
-"""A finding that comes back within four of etcd's measurements is the same, as with Prometheus' `keep_firing_for`."""
+"""Time within which a recurring finding counts as a continuation, like Prometheus' `keep_firing_for`.
+
+Covers four etcd measurements.
+"""
 
 
 @dataclass(frozen=True)
 class RuleContext:
-    """The input of all rules. None of them decides again who leads, who takes part, or whether writes work.
+    """Read-only input passed to every rule.
+
+    Leadership, reachability and write availability have already been evaluated, and rules must not recompute them.
 
     Attributes:
-        state: Has the current leaderships, outages, changes and data losses, but the previous `health`. No rule reads
-            incidents.
-        evidence: The reports that are valid now.
-        leadership: Who leads.
-        members: The role and the reachability of each member, by id.
-        writes: Whether writes work.
+        state: The cluster state, with current leaderships, outages, changes and data losses, but the previous `health`.
+            Rules must not read its incidents.
+        evidence: The currently valid reports.
+        leadership: The result of the leadership evaluation.
+        members: The role and reachability of each member, by ID.
+        writes: The write availability.
     """
 
     state: ClusterState
@@ -42,18 +47,18 @@ class RuleContext:
 
     @property
     def outage_since_ns(self) -> EpochNs | None:
-        """The time by which the latest outage, even if it is over, had certainly begun; None without any outage."""
+        """The latest possible start of the most recent outage (ongoing or not), or None if there was none."""
         return self.state.outages[-1].began_ns.latest if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> FindingSpan | None:
-        """Return a matching finding of an earlier tick; None if there is none.
+        """Return a matching finding from an earlier tick, or None.
 
-        A rule can then use a lower threshold, so that it does not flap. Findings made in hindsight do not count.
+        Rules use this for hysteresis, lowering their threshold to avoid flapping. Retrospective findings are ignored.
 
         Args:
-            node: The member; "" matches any.
-            cause: The name of the rule; "" matches any.
-            within_ns: The maximum time since the finding was last made.
+            node: The member, or "" for any.
+            cause: The rule name, or "" for any.
+            within_ns: The maximum time since the rule last fired.
         """
         for span in self.state.recent_findings:
             is_current = self.now_ns - span.last_ns <= within_ns and not span.is_past
@@ -62,8 +67,8 @@ class RuleContext:
         return None
 
     def during_loss(self, node: str, cause: str) -> FindingSpan | None:
-        """Return a finding that the rule named `cause` has made about `node` since the member was lost; else None.
+        """Return a finding by the rule `cause` for `node` since the member was lost, or None.
 
-        `node` must be a key of `members`. The loss began at the member's `MemberHealth.since_ns`.
+        `node` must be a key of `members`. The loss starts at `MemberHealth.since_ns`.
         """
         return self.recent(node, cause, self.now_ns - (self.members[node].since_ns or self.now_ns))

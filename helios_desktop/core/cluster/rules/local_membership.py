@@ -1,4 +1,4 @@
-"""What the rules say about the Go server of Helios, on which a change of membership stays on one member."""
+"""Rule helpers and advice for the Helios Go server, which does not replicate membership changes."""
 
 from typing import Final
 
@@ -17,22 +17,22 @@ VARIANTS: Final = {
 
 
 def local_clues(facts: RuleContext, cause: str, text: str) -> tuple[Clue, ...]:
-    """Return a clue for `Finding.clues` that says that membership changes do not reach the other nodes.
+    """Return a clue for `Finding.clues` noting that membership changes are not replicated.
 
     The clue selects this module's `VARIANTS`. The result is empty if the server replicates membership changes.
 
     Args:
-        facts: The input of the rule.
+        facts: The rule context.
         cause: The name of the rule, such as "flapping".
-        text: The sentence that is shown as evidence, usually the finding's own text; can be "".
+        text: The message shown as evidence, usually the finding's own text. May be empty.
     """
     return () if facts.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
 
 
 def unknown_members(facts: RuleContext, node: str) -> list[str]:
-    """Return the sorted ids that are missing from the member list of `node`.
+    """Return the sorted IDs that are missing from the member list of `node`.
 
-    An id is expected if another member lists it or it was recently added, unless it was removed since. The result is
+    An ID is expected if another member lists it or it was recently added, unless it was removed since. The result is
     empty if the server replicates membership changes, or `node` has no valid list.
     """
     lists = {

@@ -1,4 +1,4 @@
-"""What the rules about lost and restarted members have in common."""
+"""Shared helpers for the lost-member and restart rules."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -16,19 +16,19 @@ from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_protocol.timestamps import NS
 
 JUST_NOW_NS: Final = 3 * NS
-"""For this long, a restart is a finding. We chose a few polling periods."""
+"""Time for which a restart is reported as a finding. Chosen to cover a few polling intervals."""
 SETTLED_NS: Final = 7 * NS
-"""After this time, a missing report is not merely late. We chose several polling periods."""
+"""Time after which a report is considered missing rather than late. Chosen to cover several polling intervals."""
 
 
 def changes(facts: RuleContext, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
     """Return the recent membership changes or restarts of one kind, oldest first.
 
     Args:
-        facts: The input of the rule.
+        facts: The rule context.
         kind: "added", "removed", "restarted" or "dropped".
         within_ns: The maximum time since the change was seen.
-        node: The member; "" for all members.
+        node: The member, or "" for all members.
     """
     since_ns = facts.now_ns - within_ns
     return [
@@ -39,9 +39,10 @@ def changes(facts: RuleContext, kind: str, within_ns: int, node: str = "") -> li
 
 
 def is_awaited(facts: RuleContext, node: str) -> bool:
-    """Return whether a member has never run: its cluster says so, or it was added and has never responded.
+    """Return whether a member has yet to start for the first time.
 
-    `node` is a node ID, as in the keys of `ClusterState.members`.
+    This is true if the cluster lists it as unstarted, or if it has not responded since it was added. `node` is a key of
+    `ClusterState.members`.
     """
     if node not in facts.members:
         return False
@@ -59,22 +60,22 @@ def is_awaited(facts: RuleContext, node: str) -> bool:
 def lost_members(facts: RuleContext, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
     """Yield the members with this reachability, except members that have never run (`is_awaited`).
 
-    Nothing is yielded while two nodes claim the same id.
+    Nothing is yielded while two nodes claim the same ID.
     """
     if facts.evidence.duplicates:
-        return  # each report can be about the wrong member
+        return  # any report may refer to the wrong member
     for node, member in facts.members.items():
         if member.reachability is reachability and not is_awaited(facts, node):
             yield member
 
 
 def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Clue | None = None) -> Finding:
-    """Return a finding about a lost member.
+    """Create a finding for a lost member.
 
     Args:
         member: The member, whose `reason` becomes the evidence of the loss.
-        text: The finding as a sentence, such as "n1 refuses connections."
-        is_probable: The cause is likely, but not proved.
+        text: The finding's message, such as "n1 refuses connections."
+        is_probable: Whether the cause is likely but unconfirmed.
         clue: Additional evidence of the cause. Its node and text are replaced by the member and `text`.
     """
     reason = member.reason or Reason(text, Health.DEGRADED)
@@ -92,19 +93,19 @@ def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Cl
 
 
 def is_closed(observer: ObserverState) -> bool:
-    """Return whether the server has closed or refuses the connection, which suggests that its process has ended."""
+    """Return whether the server closed or refused the connection, which suggests that its process has exited."""
     has_closed = observer.connection.phase not in RECEIVING and observer.connection.cause is Cause.SERVER_CLOSED
     return has_closed or observer.is_refused
 
 
 def in_hindsight(facts: RuleContext, cause: str) -> Iterator[Finding]:
-    """Yield a finding, once, for each member that was silent or seemed stopped, and is back without a restart.
+    """Yield a one-off retrospective finding for each lost member that recovered without restarting.
 
-    A gateway reports the same error for a node that is stopped and for a node that does not respond to it.
+    This cannot be determined earlier, because a gateway reports the same error for stopped and unresponsive nodes.
 
     Args:
-        facts: The input of the rule.
-        cause: "frozen" or "partitioned". Only the losses that turned out to have this cause are yielded.
+        facts: The rule context.
+        cause: "frozen" or "partitioned". Only losses that turned out to have this cause are yielded.
     """
     spans = facts.state.recent_findings
     for absence in spans:
@@ -117,7 +118,7 @@ def in_hindsight(facts: RuleContext, cause: str) -> Iterator[Finding]:
 
         start = observer.report.started_ns
         opened_ns = observer.connection.opened_ns or facts.now_ns
-        # An uptime can be in whole seconds.
+        # Allow for uptimes that are rounded to whole seconds.
         has_run = start.at_ns >= max(opened_ns, absence.last_ns - NS) and start.value < absence.since_ns - NS
         own_spans = (span for span in spans if span.node == node)
         others = [span for span in own_spans if span is not absence and span.last_ns > absence.since_ns]
@@ -133,21 +134,21 @@ def in_hindsight(facts: RuleContext, cause: str) -> Iterator[Finding]:
 
 
 def _proved_cause(absence: FindingSpan, observer: ObserverState, others: Sequence[FindingSpan]) -> str:
-    """Return why a member was lost whose process has kept running; "" if that is unknown, or `others` have said it."""
+    """Return why a member was lost while its process kept running, or "" if unknown or already covered by `others`."""
     if any(span.is_past for span in others):
         return ""
     if absence.cause == "stopped":
         # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
         return "frozen" if (observer.connection.opened_ns or 0) <= absence.since_ns else "partitioned"
 
-    # The monitor itself gives up a silent connection, so here a new one shows nothing.
+    # The monitor drops silent connections itself, so a reconnect is not evidence here.
     was_silent = absence.cause == "unreachable" and (observer.freshness.steady_ns or 0) > absence.since_ns
     is_undecided = not (observer.capabilities.detects_freeze or any(span.is_lost for span in others))
     return "frozen" if was_silent and is_undecided else ""
 
 
 def unchanged_index_clues(facts: RuleContext, kind: str) -> tuple[Clue, ...]:
-    """Return, as a clue of the rule `kind`, the latest status of a member whose commit index stands still, if any."""
+    """Return a clue of the given `kind` with the latest status of a member whose commit index is stalled, if any."""
     for node, observer in facts.evidence.valid_observers.items():
         latest = observer.report.status
         unchanged = unchanged_statuses(statuses_of(facts.evidence, node), "commit_index")

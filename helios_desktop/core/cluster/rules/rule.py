@@ -1,6 +1,7 @@
-"""How a rule is declared. Each file in `rules/` has one, and nothing else needs to know it.
+"""The `Rule` class and related types for declaring diagnostic rules.
 
-Health, incidents, alerts, advice, their descriptions, the graphs and `docs/rules.md` all follow from it.
+A rule's declaration is self-contained. Health, incidents, alerts, advice, graphs and `docs/rules.md` are all derived
+from it.
 """
 
 import math
@@ -22,24 +23,24 @@ from helios_desktop.core.model.text_utils import capitalized, members_text
 from helios_protocol.sorting import sorted_names
 
 HEALTH: Final = "health"
-"""This is the topic of all incidents that are not about a standing condition."""
+"""Incident topic for everything except long-running conditions."""
 SILENCE: Final = frozenset({"unreachable", "silent", "not_responding"})
 DELAYS: Final = frozenset({"not_responding", "slow_replication"})
 STALLS: Final = DELAYS | {"not_applying"}
-"""For `Rule.explains`, these say what a member looks like if it is lost, its messages are late, or it is slow.
+"""Symptoms of a member that is lost (`SILENCE`), delayed (`DELAYS`) or slow (`STALLS`), for `Rule.explains`.
 
-Here and wherever else a rule is named, it may be that of a plugin. If that is absent, the name matches nothing.
+Any rule name may refer to a plugin's rule. If the plugin is absent, the name matches nothing.
 """
 ON_HOST: Final = "ssh {host} "
 
 
 class Scope(Enum):
-    """What the findings of a rule mean for an incident.
+    """Role that a rule's findings play in an incident.
 
     Attributes:
-        CAUSE: The fault disturbs the cluster. A member has one cause at a time: the rule with the lowest rank.
-        EFFECT: A symptom that blames no member, and is named only if no cause accounts for it.
-        CONDITION: Independent of the causes. It gets an incident of its own, unless `Rule.disturbs` is set.
+        CAUSE: A fault that disrupts the cluster. A member has one cause at a time: the rule with the lowest rank.
+        EFFECT: A symptom that is not attributed to a member. Only reported if no cause explains it.
+        CONDITION: An independent problem. It gets its own incident unless `Rule.disturbs` is set.
     """
 
     CAUSE = auto()
@@ -48,7 +49,7 @@ class Scope(Enum):
 
 
 class ToolQuery(StrEnum):
-    """A placeholder for `Step.command` that stands for a query with the cluster's own command line tool.
+    """A `Step.command` placeholder for a query using the cluster's own CLI tool.
 
     The cluster's `Adviser` replaces the placeholder with the command, if there is one.
     """
@@ -58,7 +59,7 @@ class ToolQuery(StrEnum):
 
 
 class Procedure(StrEnum):
-    """For `Step.link`: a change to the cluster. Its `Adviser` knows where the instructions are, if there are any."""
+    """A maintenance procedure for `Step.link`. The cluster's `Adviser` maps it to a documentation URL, if any."""
 
     BACK_UP = auto()
     CHANGE_MEMBERS = auto()
@@ -67,18 +68,18 @@ class Procedure(StrEnum):
 
 
 class Step(NamedTuple):
-    """One step of advice. It must be safe even if the diagnosis is wrong.
+    """A troubleshooting step. It must be safe to follow even if the diagnosis is wrong.
 
-    The sentences can contain `{nodes}`, `{node}`, `{host}`, `{peers}`, `{at}`, `{pl}` for a plural, and `{ends}` for
+    The text may contain `{nodes}`, `{node}`, `{host}`, `{peers}`, `{at}`, `{pl}` for a plural suffix, and `{ends}` for
     the two sides of the member's links.
 
     Attributes:
         what: The instruction.
-        why: The reason or the rest of the sentence, shown after `what`; "" for none.
-        command: A read-only shell command, or "". It can contain `{host}`, `{endpoint}`, `{port}`, `{period}` for the
-            options of journalctl, and what the cluster's `Adviser` knows, such as `{log}`. The command is left out if a
-            value is unknown. With the prefix `ON_HOST`, it runs on the member's machine.
-        link: For a step that changes something: a `Procedure`, or in the rule of a plugin the URL of its instructions.
+        why: An optional rationale or continuation, shown after `what`.
+        command: An optional read-only shell command. May contain `{host}`, `{endpoint}`, `{port}`, `{period}`
+            (journalctl options), and placeholders from the cluster's `Adviser`, such as `{log}`. It is omitted if any
+            value is unknown. Prefix it with `ON_HOST` to run it on the member's host.
+        link: Instructions for a step that modifies the cluster: a `Procedure` or, in plugin rules, a URL.
     """
 
     what: str
@@ -88,12 +89,12 @@ class Step(NamedTuple):
 
 
 class Variant(NamedTuple):
-    """Texts that replace those of a `Rule` if an incident's clues select them. An empty field replaces nothing.
+    """Overrides for a rule's explanation and advice, selected by an incident's clues. Empty fields are ignored.
 
     Attributes:
         why: The explanation of the fault, without a full stop.
-        advice: What to do while the fault lasts.
-        review: What to do when the fault is over.
+        advice: The steps to take while the fault is ongoing.
+        review: The steps to take after the fault has ended.
     """
 
     why: str = ""
@@ -103,17 +104,17 @@ class Variant(NamedTuple):
 
 @dataclass(frozen=True)
 class Graph:
-    """A graph with a line per member, which gets a sample with each of its measurements.
+    """Definition of a graph with one line per member, sampled on every measurement.
 
     Attributes:
-        key: The graph's id. Never change it, because settings and recordings contain it.
+        key: The graph's ID. Must never change, because it is stored in settings and recordings.
         title: The heading.
-        unit: The unit of the values; "" for a plain number.
-        explanation: What the graph shows, for the user.
-        value: Returns the sample from a member's report; None if the report has no such value.
-        threshold: A value above it is drawn as a warning.
-        is_low_bad: The extreme in an incident is the lowest value, not the peak.
-        is_estimate: The values come from the buckets of a histogram, so that a peak can be twice the true one.
+        unit: The unit of the values, or "" for plain numbers.
+        explanation: A user-facing description.
+        value: Extracts a sample from a member's report, or returns None if it is unavailable.
+        threshold: The level above which values are drawn as warnings.
+        is_low_bad: Whether the worst value in an incident is the minimum rather than the peak.
+        is_estimate: Whether values are estimated from histogram buckets, which may overstate a peak by a factor of two.
     """
 
     key: str
@@ -154,14 +155,14 @@ def _is_seen(facts: RuleContext, node: str) -> bool:
 def is_measured(facts: RuleContext, node: str) -> bool:
     """Return whether a member is `Reachability.REACHABLE` and has a current `Measurement`. Suitable for `Rule.can_see`.
 
-    A measurement is current for 3.5 s times the slowdown of polling, unless the server refuses connections. `node` must
+    A measurement is current for 3.5 s times the polling slowdown, unless the server refuses connections. `node` must
     be a key of `facts.members`.
     """
     return takes_part(facts, node) and bool(facts.evidence.measurements(node))
 
 
 def has_round_trips(facts: RuleContext, node: str) -> bool:
-    """Return whether a member is `Reachability.REACHABLE`, and the leader has request statistics of its link.
+    """Return whether a member is `Reachability.REACHABLE` and the leader has request statistics for its link.
 
     The link needs at least two intervals in `find_intervals`. For the leader itself, any link counts. `node` must be a
     key of `facts.members`. Suitable for `Rule.can_see`.
@@ -174,47 +175,49 @@ def has_round_trips(facts: RuleContext, node: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Rule:
-    """How one kind of fault is detected, described and handled. The docstring of the rule's file says when it fires.
+    """A diagnostic rule that detects one kind of fault and provides its messages and advice.
 
-    The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
-    members: `{is}`, `{was}`, `{has}`, `{does}`, `{its}`, `{each}`, `{where}`, `{s}` after a verb, and `{pl}` or `{es}`
-    after a noun. In `why` and in the advice, “member” becomes “node” for a Helios cluster.
+    The docstring of the rule's module documents when it fires.
+
+    Message templates may contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the
+    number of members: `{is}`, `{was}`, `{has}`, `{does}`, `{its}`, `{each}`, `{where}`, `{s}` after a verb, and `{pl}`
+    or `{es}` after a noun. In `why` and in the advice, “member” becomes “node” for a Helios cluster.
 
     Attributes:
-        name: The name of the rule's file, and the `cause` of its findings and incidents.
+        name: The rule's module name, which is also the `cause` of its findings and incidents.
         condition: Returns the current findings.
-        reads: The signals that `condition` uses, as a phrase for the documentation.
+        reads: A description of the signals that `condition` uses, for the documentation.
         scope: Whether the findings are causes, effects or independent conditions.
-        rank: Of two findings, the one with the lower rank explains more.
-        label: A few words for the tile of a member.
-        active: The headline, and the sentence of an open incident.
-        resolved: The sentence of an incident that is over.
-        why: The explanation, without a full stop. It is a general truth or a past event, so that it is right during and
-            after an incident. `{who}` is the role of the members.
-        has_end: False if the fault is a moment, such as a change of the leader.
-        advice: What to do while the fault lasts.
-        review: What to do when the fault is over; None to use `advice`.
-        variants: More specific texts, by the suffix of a clue's kind.
-        topic: Conditions with the same topic share an incident; by default, each has its own.
-        explains: The rules whose findings are only symptoms of this fault if the same member has them at the same time.
-            There must be no cycle.
-        doubt: What else would look the same. It is added to the first step of `advice` while the cause is probable.
-        graphs: The graphs that show the fault, from cause to effect: the rule's own, or the keys of common graphs.
-        refutes: The causes that were only guesses, if this rule finds its own afterwards for the same member and time.
-        can_see: Returns whether the current reports would show the fault on the given member. While they would not, the
-            fault does not end.
-        is_detail_of_one: `{detail}` is about one member, so it is left out for several.
-        mentions_writes: The headline already says what happens to writes.
-        is_planned: The fault looks like maintenance, so it is only a notice without an alert, unless it is critical.
-        is_pattern: The fault is only a label for repeated losses of a member, each of which keeps its own span and row.
-        disturbs: The fault harms running members, and can slow or stop writes.
-        is_slowness: Writes still work, so an alert waits for about a minute, unless the member is lost.
-        is_permanent: The fault cannot be undone. Its incident only expires.
-        lingers_ns: For how long the fault is still found after it is over. This time does not count for its duration.
-        is_about_network: The links between the members help to understand the fault.
-        may_still_vote: The member may have voted all along, so the explanation does not count the remaining votes.
-        shows_outage: The messages in its clues are evidence of an outage, whatever the cause of the incident is.
-        repeats_title: A clue without a message says no more than the title of the incident, so it is not evidence.
+        rank: The precedence. The finding with the lower rank is considered the better explanation.
+        label: A short label for the member's tile.
+        active: The template for the headline and for ongoing incidents.
+        resolved: The template for resolved incidents.
+        why: The explanation, without a full stop. Phrase it as a general fact or a past event, so that it is accurate
+            both during and after an incident. `{who}` expands to the members' role.
+        has_end: False for instantaneous faults, such as a leader change.
+        advice: The steps to take while the fault is ongoing.
+        review: The steps to take after the fault has ended, or None to reuse `advice`.
+        variants: Text overrides, keyed by the suffix of `Clue.kind`.
+        topic: Conditions with the same topic share an incident. By default, each has its own.
+        explains: The rules whose findings are treated as symptoms of this fault if they affect the same member at the
+            same time. Must not form a cycle.
+        doubt: An alternative explanation, appended to the first `advice` step while the cause is only probable.
+        graphs: The relevant graphs, ordered from cause to effect, as `Graph` objects or keys of built-in graphs.
+        refutes: The presumed causes that a retrospective finding by this rule overrides for the same member and time.
+        can_see: Returns whether current reports would reveal the fault on a given member. The fault cannot end while
+            this is false.
+        is_detail_of_one: Whether `{detail}` describes a single member, and is omitted if several are affected.
+        mentions_writes: Whether the headline already describes the impact on writes.
+        is_planned: Whether the fault looks like maintenance. If so, it is a notice with no alert unless it is critical.
+        is_pattern: Whether the fault only labels repeated losses of a member, each of which keeps its own span and row.
+        disturbs: Whether the fault affects running members and can slow or stop writes.
+        is_slowness: Whether writes still work. If so, alerts are delayed by about a minute unless the member is lost.
+        is_permanent: Whether the fault is irreversible, so that its incident can only expire.
+        lingers_ns: How long the rule keeps firing after the fault ends. Excluded from the fault's duration.
+        is_about_network: Whether connectivity between members is relevant to the fault.
+        may_still_vote: Whether the member may have kept voting, so the explanation omits the remaining vote count.
+        shows_outage: Whether the messages in its clues are evidence of an outage, regardless of the incident's cause.
+        repeats_title: Whether a clue without a message merely repeats the incident title, and so is not evidence.
 
     Raises:
         ValueError: `reads` or `advice` is empty.
@@ -268,7 +271,7 @@ class Rule:
 
     @property
     def has_duration(self) -> bool:
-        """Whether `resolved`, the text template for a fault that is over, contains `{duration}`."""
+        """Whether the `resolved` template contains `{duration}`."""
         return "{duration}" in self.resolved
 
     @property
@@ -277,16 +280,16 @@ class Rule:
         return [graph.key if isinstance(graph, Graph) else graph for graph in self.graphs]
 
     def is_visible(self, facts: RuleContext, node: str) -> bool:
-        """Return whether the current reports would show this rule's fault, so that no finding means no fault.
+        """Return whether current reports would reveal this fault, so that the lack of a finding rules it out.
 
         Args:
-            facts: The input of the rules. Without any valid report, the result is False.
+            facts: The rule context. Without any valid report, the result is False.
             node: The member, for `can_see`. For "" (the cluster) or a former member, any valid report is enough.
         """
         return bool(facts.evidence.valid_observers) and (node not in facts.members or self.can_see(facts, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
-        """Return the entry of `variants` that an incident's clues select; an empty `Variant` if they select none.
+        """Return the variant selected by an incident's clues, or an empty `Variant` if none matches.
 
         Args:
             clues: The last matching clue wins. Its kind is the rule's name, a colon, and a key of `variants`.
@@ -300,12 +303,12 @@ class Rule:
         return Variant()
 
     def find(self, facts: RuleContext, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
-        """Evaluate the rule, and return its findings with their cause and their clues. `merge` adds the headlines.
+        """Evaluate the rule and return its findings, with `cause` and `clues` set. `merge` adds the headlines.
 
         Args:
-            facts: The current reports and verdicts.
+            facts: The rule context.
             explained: The members for which a better cause was found. A rule with `Scope.CAUSE` drops its DEGRADED
-                findings that are only about such members.
+                findings that only affect such members.
         """
         findings = []
         for finding in self.condition(facts):
@@ -358,11 +361,11 @@ class Rule:
         """Return `active` or `resolved` with its placeholders filled in.
 
         Args:
-            nodes: The IDs of the affected members; empty for the whole cluster.
+            nodes: The IDs of the affected members, or empty for the whole cluster.
             detail: The measurement for `{detail}`; "" also removes a trailing ` ({detail})`.
             is_probable: Fill in `{probably}`.
             is_over: Use `resolved` instead of `active`.
-            duration: With a leading space, such as " for 20 s"; "" for none.
+            duration: A suffix with a leading space, such as " for 20 s", or "".
             is_leader: Add "the leader" after the names. Set it only if `nodes` is just the leader.
         """
         if self.is_detail_of_one and len(nodes) > 1:
@@ -378,11 +381,11 @@ class Rule:
 
 
 def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> dict[str, str]:
-    """Return the values of the placeholders in the sentences of a rule, except `{duration}` and `{who}`.
+    """Return the placeholder values for a rule's message templates, except `{duration}` and `{who}`.
 
     Args:
-        nodes: The affected members, whose number decides singular or plural; empty for "the cluster".
-        detail: The measurement for `{detail}`, such as "250 ms"; "" for none.
+        nodes: The affected members, whose number selects singular or plural forms. Empty for "the cluster".
+        detail: The measurement for `{detail}`, such as "250 ms", or "".
         is_probable: Whether `{probably}` is "probably " or "".
     """
     is_singular = len(nodes) < 2

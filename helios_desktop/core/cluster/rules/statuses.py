@@ -1,4 +1,4 @@
-"""What the rules that read the last statuses of a member have in common."""
+"""Shared helper for rules that inspect a member's recent status history."""
 
 from collections.abc import Callable
 from itertools import takewhile

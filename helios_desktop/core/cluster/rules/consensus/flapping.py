@@ -1,4 +1,4 @@
-"""There were three elections within a minute, and no restart explains them."""
+"""Detect unstable leadership: three elections within a minute that are not explained by restarts."""
 
 from bisect import bisect_right
 from collections.abc import Iterator
@@ -53,7 +53,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 def _unexplained_times_ns(facts: RuleContext, elections: list[LeadershipSpan]) -> list[int]:
     """Return the times of the elections that no stop or restart is known to explain, oldest first."""
-    # What explains an election is forgotten after a while, so the earlier ones of a bad night are only counted.
+    # Restart history expires, so older elections in a long episode are counted without being checked.
     kept_ns = facts.now_ns - KEPT_CHANGES_NS
     recent_elections = {span for span in elections if span.since_ns > kept_ns}
     times_ns = [span.since_ns for span in elections[: len(elections) - len(recent_elections)]]
@@ -67,13 +67,13 @@ def _unexplained_times_ns(facts: RuleContext, elections: list[LeadershipSpan]) -
 
 
 def _is_partitioned(facts: RuleContext, at_ns: int) -> bool:
-    """Return whether a partition explains an election: a member without a leader keeps raising the term."""
+    """Return whether a member was partitioned at `at_ns`, which causes elections because it keeps raising the term."""
     partitions = (span for span in facts.state.recent_findings if span.cause == "partitioned" and not span.is_probable)
     return any(span.since_ns <= at_ns <= span.last_ns + SETTLED_NS for span in partitions)
 
 
 def _has_stopped(facts: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
-    """Return whether the old leader was stopped around that election. It can hand over just before it ends."""
+    """Return whether the old leader stopped around the election. It may transfer leadership just before exiting."""
     observer = facts.evidence.observers.get(old.leader)
     if old.leader not in facts.members:
         return True

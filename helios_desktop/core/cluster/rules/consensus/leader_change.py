@@ -1,6 +1,7 @@
-"""Another leader was elected.
+"""Detect a leader election.
 
-A transfer and an election after a short pause or a few lost packets look the same, so this names no cause.
+No cause is given, because a leadership transfer is indistinguishable from an election after a short pause or brief
+packet loss.
 """
 
 from collections.abc import Iterator
@@ -13,7 +14,7 @@ from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.text_utils import as_sentence
 from helios_protocol.timestamps import NS
 
-_RECENT_NS: Final = 7 * NS  # our choice: the pause of the writes begins seconds before the election
+_RECENT_NS: Final = 7 * NS  # heuristic: writes pause a few seconds before the election
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
@@ -32,12 +33,12 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
         since_ns = elections[-1].since_ns
         paused_ns = facts.outage_since_ns
-        # What led to the election began with the pause of the writes.
+        # The underlying problem started when writes paused.
         if paused_ns is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
             since_ns = paused_ns
         yield _note(detail, since_ns, elections[-1].since_ns)
     elif facts.leadership.leader is None and facts.state.outages:
-        # Commits in a new term show an election even if no member names its winner.
+        # Commits in a new term imply an election, even if no member reports the winner.
         outage = facts.state.outages[-1]
         if outage.is_leaderless and outage.ended_ns is not None and facts.now_ns - outage.ended_ns <= _RECENT_NS:
             yield _note("there was an election", outage.began_ns.latest, outage.ended_ns)

@@ -1,6 +1,6 @@
-"""A leader commits writes although no majority responds to it, which Raft rules out (Raft paper §5.3).
+"""Detect a leader that commits writes without a responding majority, which violates Raft (Raft paper §5.3).
 
-The Go server of Helios does that with half of an even number of members.
+The Helios Go server does this when it has exactly half of the members.
 """
 
 from collections.abc import Iterator

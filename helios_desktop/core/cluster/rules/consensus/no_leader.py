@@ -1,4 +1,4 @@
-"""So many members have no leader that the others cannot have one (Raft paper §5.2)."""
+"""Detect a leaderless cluster: so many members have no leader that the rest cannot form a quorum (Raft paper §5.2)."""
 
 from collections.abc import Iterator
 

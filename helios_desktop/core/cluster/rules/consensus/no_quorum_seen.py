@@ -1,6 +1,7 @@
-"""The members that respond cannot write. The others are either down, or go on without them and without the monitor.
+"""Detect that the responding members cannot write while the state of the others is unknown.
 
-Both look the same from here, so this is critical, but does not say that writes are stopped.
+The others may be down, or may still be working on the far side of a partition. The monitor cannot tell which, so the
+finding is critical but does not claim that writes have stopped.
 """
 
 from collections.abc import Iterator
@@ -35,7 +36,7 @@ def _writes_text(facts: RuleContext) -> str:
 
 
 def _detail(facts: RuleContext) -> str:
-    """Return the words after “node1 has”. A member that reports that it leads does not lack a leader."""
+    """Return the phrase that follows “node1 has”, avoiding “no leader” if any member claims leadership."""
     evidence = facts.evidence
     claimants = [node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)]
     if any(evidence.can_commit(node) is False for node in claimants):

@@ -1,7 +1,7 @@
-"""So many members do not respond that the others are no quorum, and nothing has been committed since.
+"""Detect probable quorum loss: fewer than a quorum of members respond, and nothing has been committed since.
 
-Only their gateways may be down. So this is critical, but writes are only probably stopped, and a commit ends it.
-If the cluster was idle before, the alert is critical only after 15 s, unless the others report that they are blocked.
+The finding is critical but unconfirmed, since it may be just the gateways that are down. Any commit clears it.
+If the cluster was idle, the alert only becomes critical after 15 s, unless the responding members report being blocked.
 """
 
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _IDLE_NS: Final = 12 * NS
-"""In an idle cluster, the finding is critical after this time. An alert waits for three more ticks."""
+"""Delay before the finding becomes critical in an idle cluster. The alert follows three ticks later."""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:

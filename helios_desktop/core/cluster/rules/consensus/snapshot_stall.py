@@ -1,6 +1,6 @@
-"""A leader of the Go server of Helios has taken a snapshot, and its log is shorter than its commit index.
+"""Detect a Helios Go server leader that stalls because a snapshot left its log shorter than its commit index.
 
-Its followers show that too: their commit indices fall to the length of that log.
+This is also visible on its followers, whose commit indices drop to the length of that log.
 """
 
 from collections.abc import Iterator

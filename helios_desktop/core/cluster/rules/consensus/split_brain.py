@@ -1,4 +1,7 @@
-"""Two members keep claiming leadership: in one term, or each with a majority of a member list of its own."""
+"""Detect split brain, where two members persistently claim leadership.
+
+They must either be in the same term, or each have a majority of a different member list.
+"""
 
 from collections.abc import Iterator
 from itertools import combinations
@@ -19,7 +22,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
     for (node, first), (other, second) in combinations(leaders.items(), 2):
         since_ns = max(settled_since_ns(first), settled_since_ns(second))
         if min(first.reported_ns, second.reported_ns) < since_ns:
-            continue  # one of the claims may be over
+            continue  # one of the claims may be stale
 
         if first.present_term is not None and first.present_term == second.present_term:
             text = f"{node} and {other} both claim leadership in term {first.present_term}."
@@ -46,7 +49,10 @@ def _voters(report: MemberReport) -> set[str]:
 
 
 def _has_majority(facts: RuleContext, leader: str, since_ns: int) -> bool:
-    """Return whether a majority of a leader's own list has followed it since then. A cut-off leader has none."""
+    """Return whether a majority of the leader's own member list has followed it since `since_ns`.
+
+    This is false for a leader that is merely partitioned.
+    """
     report = facts.evidence.valid_observers[leader].report
     commit_indices = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
     if not commit_indices:

@@ -1,4 +1,4 @@
-"""There is a leader, or there was one a moment ago, but it is proved that no write is applied."""
+"""Detect a confirmed write outage in a cluster that has, or very recently had, a leader."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""The commit index of a running process went down, which Raft rules out (Raft paper §5.4)."""
+"""Detect a commit index that decreases without a restart, which violates Raft (Raft paper §5.4)."""
 
 from collections.abc import Callable, Iterator
 
@@ -19,16 +19,16 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 
 def find_regressions(facts: RuleContext, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:
-    """Yield a finding for each member whose commit index is below an earlier one of the same process.
+    """Yield a finding for each member whose commit index has decreased without a restart.
 
     Args:
-        facts: The present reports.
-        last_finding: Takes a member id, and returns the span of its previous finding, or None, as `RuleContext.recent` does.
-            The span's `value` supplies the highest commit index after the status that showed it has been dropped.
+        facts: The rule context.
+        last_finding: Maps a member ID to the span of its previous finding or None, like `RuleContext.recent`.
+            The span's `value` preserves the highest commit index after the status that reported it has been evicted.
     """
     for node, observer in facts.evidence.valid_observers.items():
         report = observer.report
-        # Before this connection, it may have been another process.
+        # Statuses from earlier connections may have come from a different process.
         opened_ns = observer.connection.opened_ns or 0
         statuses = [status for status in report.statuses if status.at_ns >= opened_ns]
         indices = [status.commit_index for status in statuses if status.commit_index is not None]
@@ -36,7 +36,7 @@ def find_regressions(facts: RuleContext, last_finding: Callable[[str], FindingSp
         earlier_highest = 0 if earlier is None else int(earlier.value or 0)
         highest = max(0, earlier_highest, *indices)
 
-        # One status can be late, and only a later uptime shows that there was no restart.
+        # A single status may be delayed, and only a later uptime report rules out a restart.
         if len(indices) < 2 or max(indices[-2:]) >= highest or report.status is None:
             continue
         if earlier is not None or report.started_ns is None or report.started_ns.at_ns >= statuses[-2].at_ns:

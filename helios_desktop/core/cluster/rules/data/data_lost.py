@@ -1,4 +1,4 @@
-"""A member, or the whole cluster, came back with less than it had on disk."""
+"""Detect a member, or a whole cluster, that restarts with less data than it had persisted."""
 
 from collections.abc import Iterator
 

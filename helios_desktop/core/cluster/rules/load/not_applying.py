@@ -1,4 +1,4 @@
-"""A member has committed entries, but has applied none of them for 5 s."""
+"""Detect a member that has not applied any of its pending committed entries for 5 s."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -11,7 +11,7 @@ from helios_desktop.core.model.health import Finding
 from helios_protocol.timestamps import NS
 
 _STUCK_NS: Final = 9 * NS // 2
-"""We chose five polling periods of one second, which can be a little short."""
+"""Time after which a member is considered stuck. Chosen as five one-second polls, with a margin for jitter."""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:

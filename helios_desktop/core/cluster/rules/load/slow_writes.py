@@ -1,4 +1,4 @@
-"""Writes are applied, but they wait for 0.5 s or more, or partly fail."""
+"""Detect writes that are still being applied, but are delayed by 0.5 s or more or are partly failing."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""A member has been a learner for a minute, and has caught up. This is only a note."""
+"""Detect a member that has been a learner for a minute and has caught up. Informational only."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -11,7 +11,7 @@ from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
 
 CAUGHT_UP_NS: Final = 60 * NS
-"""A promotion is suggested after this time. We chose to wait, since many tools promote a learner by themselves."""
+"""Delay before suggesting a promotion, since many tools promote learners automatically."""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
@@ -21,7 +21,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         if role is None or role.value is not Role.LEARNER or facts.now_ns - role.at_ns < CAUGHT_UP_NS:
             continue
         has_caught_up = known is not None and known.lag is not None and known.lag <= IN_FLIGHT_LAG
-        # A burst of writes does not take the note back.
+        # Keep firing if a burst of writes temporarily increases the lag.
         if takes_part(facts, node) and (has_caught_up or facts.recent(node, "caught_up")):
             text = f"{node} is a learner that has caught up, and can be promoted."
             yield Finding(

@@ -1,4 +1,7 @@
-"""Two processes claim one member id: one configuration error, not a stream of role changes."""
+"""Detect two processes that claim the same member ID.
+
+This is reported as a single configuration error rather than a stream of role changes.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -11,7 +14,7 @@ from helios_desktop.core.model.health import Finding
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
     nodes = set(facts.evidence.duplicates)
-    # Both can be followers for a while, which looks like one member with two addresses.
+    # Both may be followers for a while, which looks like one member with two addresses.
     observers = facts.state.observers.values()
     claims = Counter(observer.node for observer in observers if observer.connection.phase not in NOT_CONNECTED)
     nodes.update(node for node, count in claims.items() if node and count > 1 and facts.recent(node, "duplicate_id"))

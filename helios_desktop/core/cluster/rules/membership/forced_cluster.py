@@ -1,4 +1,4 @@
-"""Members were dropped from the list without the consent of a quorum, as by `--force-new-cluster`."""
+"""Detect members being dropped without the agreement of a quorum, as happens with `--force-new-cluster`."""
 
 from collections.abc import Iterator
 
@@ -13,7 +13,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
     text = f"No quorum agreed to the new list. Writes that only the dropped {facts.state.noun}s had are lost."
     for change in facts.state.changes:
         if change.kind == "dropped" and change.node in facts.members:
-            # The members were mostly lost long before, which is when the incident began.
+            # Timestamp the clue explicitly: the incident usually started much earlier, when the members were lost.
             clues = (Clue(kind="forced_cluster", at_ns=change.at_ns, text=text),)
             yield Finding(
                 nodes=(change.node,), text=text, since_ns=change.at_ns, severity=Severity.CRITICAL, clues=clues

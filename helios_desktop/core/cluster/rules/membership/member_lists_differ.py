@@ -1,4 +1,4 @@
-"""Members disagree on the member list for 6 s, which is longer than a change takes to spread (Raft paper §6)."""
+"""Detect member lists that disagree for 6 s, which is longer than a change takes to propagate (Raft paper §6)."""
 
 from collections.abc import Iterator
 from itertools import combinations
@@ -13,12 +13,12 @@ from helios_desktop.core.model.text_utils import members_text
 from helios_protocol.timestamps import NS
 
 _GRACE_NS: Final = 6 * NS
-"""We chose this because a member list can be requested less often than the status."""
+"""Grace period, chosen because the member list may be polled less often than the status."""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.recent(cause="split_brain") is not None:
-        return  # that says it already
+        return  # already covered by the split brain finding
     observers = facts.evidence.valid_observers
     reports = {node: observer.report for node, observer in observers.items() if not facts.evidence.is_joining(node)}
     lists = [(node, report.members) for node, report in reports.items() if report.members is not None]

@@ -1,4 +1,4 @@
-"""Members are added or removed."""
+"""Detect members being added or removed."""
 
 from collections.abc import Iterable, Iterator
 from itertools import chain, groupby
@@ -55,7 +55,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 
 def _changes_text(facts: RuleContext, member_changes: Iterable[MemberChange], since_ns: int) -> str:
-    """Return the last changes in the order of time, such as `n1 removed, n4 added as a learner`."""
+    """Describe the most recent changes in chronological order, such as `n1 removed, n4 added as a learner`."""
     phrases = []
     oldest_first = sorted(member_changes, key=lambda change: change.at_ns)
     for kind, group in groupby(oldest_first, lambda change: change.kind):
@@ -71,7 +71,10 @@ def _changes_text(facts: RuleContext, member_changes: Iterable[MemberChange], si
 
 
 def _mark(facts: RuleContext, change: MemberChange, number: int) -> Clue:
-    """Return the mark of a change. A new member has its name only once it has started, and then replaces the mark."""
+    """Create the timeline marker for a membership change.
+
+    A new member's name is only known once it has started, so that marker has a higher value and replaces the first.
+    """
     member = facts.state.members.get(change.node)
     return Clue(
         kind=f"membership_change:{change.kind}:{number}",

@@ -1,4 +1,4 @@
-"""A member was added at least a minute ago, and has never run."""
+"""Detect a member that was added at least a minute ago but has never started."""
 
 from collections.abc import Iterator
 

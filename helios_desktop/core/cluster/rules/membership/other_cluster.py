@@ -1,4 +1,4 @@
-"""An address of this connection belongs to another cluster than the others. Its reports are ignored."""
+"""Detect an address that belongs to a different cluster than the other addresses. Its reports are ignored."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""At which end of the leader's links the trouble is."""
+"""Attribute a bad leader-follower link to the member at one of its ends."""
 
 from collections.abc import Iterator, Mapping
 
@@ -12,13 +12,13 @@ def blame(facts: RuleContext, cause: str, bad: Mapping[str, Finding], is_good: M
     """Yield the findings about the leader's bad links, with `nodes` set to the member at fault.
 
     The follower is blamed if another link works; otherwise the leader, if several links are bad. A single bad link
-    blames nobody if no other link is measured, and is left out while the other links are inconclusive.
+    is unattributed if no other link is measured, and is skipped while the other links are inconclusive.
 
     Args:
-        facts: The input of the rule.
+        facts: The rule context.
         cause: The name of the rule, such as "packet_loss". A member that the rule has blamed recently stays blamed.
-        bad: By follower id, a finding without members for each bad link.
-        is_good: By follower id, whether each measured link clearly works.
+        bad: An unattributed finding for each bad link, by follower ID.
+        is_good: Whether each measured link is clearly healthy, by follower ID.
     """
     leader = facts.leadership.leader or ""
     other_peers = is_good.keys() - bad.keys()
@@ -30,5 +30,5 @@ def blame(facts: RuleContext, cause: str, bad: Mapping[str, Finding], is_good: M
             yield replace(finding, nodes=(peer,))
         elif len(unexplained) > 1 or facts.recent(leader, cause):
             yield replace(finding, nodes=(leader,))
-        elif not other_peers:  # otherwise, their next report decides
+        elif not other_peers:  # otherwise, wait for the next report on the other links
             yield finding

@@ -1,4 +1,4 @@
-"""Followers that lose their leader for a moment. A cut does not come and go like this, but packet loss does."""
+"""Find followers that briefly lose their leader, which suggests packet loss rather than a partition."""
 
 from typing import Final
 
@@ -7,12 +7,12 @@ from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 DROPOUTS_NS: Final = 20 * NS
-"""We chose this because with a quarter of its packets lost, a member of etcd dropped out about every 5 s."""
+"""Window for counting dropouts. At 25% packet loss, an etcd member dropped out about every 5 s in our tests."""
 _MAX_SPANS: Final = 40  # two changes per second
 
 
 def dropouts_ns(facts: RuleContext, node: str) -> list[EpochNs]:
-    """Return the times at which a follower became a candidate, only to follow the leader again; oldest first.
+    """Return the times at which a follower briefly became a candidate and then rejoined the leader, oldest first.
 
     Only the last `DROPOUTS_NS` under the current leader count. The result is empty if no leader is known.
 

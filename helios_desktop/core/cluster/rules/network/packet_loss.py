@@ -1,6 +1,6 @@
-"""Some messages of a member arrive, but others do not.
+"""Detect packet loss between members.
 
-Some of the leader's requests keep failing. Or one follower loses its leader for a moment, twice in 20 s.
+Fires if a fraction of the leader's requests keeps failing, or if a follower briefly loses its leader twice in 20 s.
 """
 
 from collections.abc import Iterator
@@ -31,7 +31,7 @@ def _failing_requests(facts: RuleContext, leader: str) -> Iterator[Finding]:
                 text=f"Up to {with_unit(percent, '%')} of the requests from {leader} to {peer} fail.",
                 evidence=intervals[-1].latest_report,
                 since_ns=lossy[0].since_ns,
-                is_probable=True,  # responses that come too late look the same
+                is_probable=True,  # late responses are indistinguishable from lost ones
                 value=float(percent),
                 lingers_ns=LASTS_NS,
             )
@@ -41,7 +41,7 @@ def _failing_requests(facts: RuleContext, leader: str) -> Iterator[Finding]:
 def _repeated_dropouts(facts: RuleContext, leader: str) -> Iterator[Finding]:
     found = {node: dropouts_ns(facts, node) for node in facts.evidence.valid_observers if node != leader}
     if not any(takes_part(facts, node) and not times_ns for node, times_ns in found.items()):
-        return  # the leader itself may stall
+        return  # the leader itself may be stalling
     for node, times_ns in found.items():
         if len(times_ns) > 1:
             yield Finding(

@@ -1,4 +1,7 @@
-"""The process of a member runs, but is cut off from the others. After signs of packet loss, this is only probable."""
+"""Detect a member that is running but cut off from its peers.
+
+The cause is only reported as probable if there were recent symptoms of packet loss.
+"""
 
 from collections.abc import Iterator
 
@@ -14,7 +17,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
     for member in lost_members(facts, Reachability.PARTITIONED):
         text = f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
         is_lossy = dropouts_ns(facts, member.id) or facts.recent(member.id, "packet_loss", STABLE_NS)
-        # If only its commit index shows the loss, its disk may hang instead.
+        # If a stalled commit index is the only symptom, the cause may be a hung disk instead.
         leader = facts.leadership.leader
         evidence = facts.evidence
         is_following = not evidence.has_peer_reports and leader is not None and evidence.leader_of(member.id) == leader

@@ -1,7 +1,7 @@
-"""Round trips between members take far longer than before.
+"""Detect unusually high replication latency between members.
 
-Half of the last `append_entries` took 350 ms, or 250 ms and four times their best. Requests that hung during a loss do
-not count.
+Fires if the recent median `append_entries` latency reaches 350 ms, or both 250 ms and four times its best value.
+Requests that hung while the member was lost are ignored.
 """
 
 from collections.abc import Iterator
@@ -20,14 +20,14 @@ from helios_protocol.timestamps import EpochNs
 
 
 def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: EpochNs | None = None) -> Finding:
-    """Return a finding about the link between two members, which blames neither.
+    """Create a finding for a slow link between two members, without attributing it to either.
 
     Args:
         node: The member that measured the round trips.
         peer: The member at the other end.
         ms: The typical round trip time.
         evidence: The report with the measurement.
-        since_ns: When the link became slow; None if unknown.
+        since_ns: When the link became slow, or None if unknown.
     """
     took = latency_text(two_digits(ms))
     text = f"Round trips between {node} and {peer} take about {took}."
@@ -44,7 +44,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             report = slow[-1].latest_report
             since_ns = max(slow[0].since_ns - slow[0].delay_ns, intervals[0].since_ns)
             bad[peer] = replace(slow_link(leader, peer, ms, report, since_ns), lingers_ns=slow[-1].delay_ns)
-    # A link that is just below the limit does not clear the leader.
+    # A link that is only just below the threshold does not rule out the leader as the cause.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
     is_good = {peer: is_fast(intervals, good_ms) for peer, intervals in links.items()}
     return blame(facts, "slow_replication", bad, is_good)

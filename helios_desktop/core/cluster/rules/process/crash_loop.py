@@ -1,4 +1,4 @@
-"""A member was restarted three times within 5 min, and never ran for more than 2 min in between.
+"""Detect a crash loop: three restarts of a member within 5 min, with at most 2 min of uptime between them.
 
 The monitor cannot tell a crash from a clean shutdown, so the cause is only probable.
 """
@@ -15,12 +15,11 @@ from helios_desktop.core.model.thresholds import CRASH_LOOP_NS, CRASH_LOOP_RESTA
 from helios_protocol.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS
-"""The loop is over when the member has run for this long, and for twice the time between its restarts, if that is
-within `RESTART_PAUSE_NS`."""
+"""Minimum uptime that ends a crash loop. Extended to twice the mean restart interval, up to `RESTART_PAUSE_NS`."""
 
 
 def find_loops(facts: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Finding]:
-    """Yield a finding for each member that has at least `needed` recent restarts, and does not run steadily yet."""
+    """Yield a finding for each member that has restarted at least `needed` times recently and is not yet stable."""
     for node, member in facts.members.items():
         restarts = recent_restarts(facts, node)
         if len(restarts) < needed:
@@ -48,8 +47,8 @@ def find_loops(facts: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterato
 
 
 def recent_restarts(facts: RuleContext, node: str) -> list[MemberChange]:
-    """Return the restarts within `CRASH_LOOP_NS` since the member last kept running, oldest first."""
-    # The period stands still while the next restart is expected. Otherwise, a slow loop would end before each crash.
+    """Return the member's restarts within `CRASH_LOOP_NS` and since its last stable run, oldest first."""
+    # Freeze the window while another restart is expected. Otherwise, a slow loop would resolve before each crash.
     latest = changes(facts, "restarted", RESTART_PAUSE_NS, node)
     waited_ns = facts.now_ns - latest[-1].at_ns if latest else 0
     restarts = changes(facts, "restarted", CRASH_LOOP_NS + waited_ns, node)

@@ -1,6 +1,7 @@
-"""The process of a member exists, but does nothing: its machine accepts connections, or it continues with its uptime.
+"""Detect a frozen process: it accepts connections without responding, or later resumes with its uptime intact.
 
-Silence alone is not enough, since a machine that is off is just as silent. One that was cut off looks the same later.
+Silence alone is not enough, since the host may be powered off. In retrospect, a host that was cut off looks the same as
+a freeze.
 """
 
 from collections.abc import Iterator
@@ -23,7 +24,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 
 def _is_starting(facts: RuleContext, node: str) -> bool:
-    """Return whether the member's process had ended. A new one does not respond at first."""
+    """Return whether the member's process had exited, in which case a new one may still be starting up."""
     return any(facts.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
 
 

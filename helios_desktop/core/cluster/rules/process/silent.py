@@ -1,4 +1,4 @@
-"""The server of a member does not respond to the monitor while others do, and no server reports on its peers."""
+"""Detect a server that stops responding to the monitor while others respond, in clusters without peer reports."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -39,7 +39,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 
 def _responds(facts: RuleContext, node: str) -> bool:
-    """A server that refuses our login, for example, is no longer silent."""
+    """Return whether the member is back or its server responds in some way, even if only to reject the login."""
     if is_back(facts, node):
         return True
     observer = facts.evidence.observers.get(node)
@@ -51,7 +51,8 @@ def _responds(facts: RuleContext, node: str) -> bool:
         # If the others stop reporting too, the password is wrong everywhere, and may never have been sent here.
         reported_ns = (other.report.reported_ns for other in facts.evidence.valid_observers.values())
         return connection.phase in FAILED and max(reported_ns, default=0) > (connection.since_ns or 0)
-    return connection.failure not in {Cause.UNAPPROVED, Cause.PLAIN_TEXT}  # these are never contacted
+    # With these failures, the server is never contacted.
+    return connection.failure not in {Cause.UNAPPROVED, Cause.PLAIN_TEXT}
 
 
 _IS_RUNNING: Final = Step("Check whether {nodes} {is} running.")

@@ -1,4 +1,4 @@
-"""The process of a member has ended, or was restarted."""
+"""Detect a member whose process has exited or restarted."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -33,14 +33,14 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             level=Health.CRITICAL,
             since_ns=max(observers[node].report.reported_ns for node in refusing) or None,
             is_probable=True,
-            clues=(Clue(kind="stopped", text=text),),  # a restart can end the doubt
+            clues=(Clue(kind="stopped", text=text),),  # omit the caveat, since a restart may confirm the cause
         )
         return
     for member in lost_members(facts):
         node = member.id
         observer = observers.get(member.id)
         if observer is None or (member.silence and not observer.capabilities.is_own_process):
-            continue  # only its gateway may be down
+            continue  # it may be just the gateway that is down
         if observer.report.stopped is not None:
             clue = Clue(kind=REPORTED_STOP_CLUE, message=observer.report.stopped)
             yield loss(member, f"The gateway of {node} reports that it is down.", clue=clue)
@@ -72,7 +72,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 
 def _is_retrying(facts: RuleContext, node: str, observer: ObserverState) -> bool:
-    """Return whether the next attempt to connect is under way, so that the last result still counts."""
+    """Return whether a reconnection attempt is in progress, in which case the previous result still applies."""
     connection = observer.connection
     is_connecting = connection.phase not in {*RECEIVING, Phase.BACKOFF} and connection.cause not in _SILENT
     return is_connecting and facts.recent(node, "stopped") is not None
@@ -92,7 +92,7 @@ _FIND_EXIT: Final = Step(
 )
 _FIND_KILL: Final = Step(
     "Check the system log of {host} for an out-of-memory kill.",
-    command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the present boot
+    command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the current boot
 )
 _VARIANTS: Final = {
     "reported": Variant("{who} {was} not running, as {its} gateway{pl} reported", (_START, _READ_LOG), (_READ_LOG,)),

@@ -1,4 +1,4 @@
-"""A member reports a state that Raft does not have, such as `Shutdown`, and does not follow the leader."""
+"""Detect a member that reports a non-Raft state, such as `Shutdown`, and is not following the leader."""
 
 from collections.abc import Iterator
 

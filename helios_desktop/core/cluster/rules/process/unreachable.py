@@ -1,4 +1,4 @@
-"""A member takes no part in the cluster, and nothing shows why."""
+"""Detect a member that is unreachable from its peers for no known reason."""
 
 from collections.abc import Iterator
 
