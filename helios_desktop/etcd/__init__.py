@@ -1,4 +1,4 @@
 """The etcd plugin: live connections (`live/`), `rules/` and `advice/`.
 
-It builds on the core, which never imports it. `plugin.py` is all that the rest of the program gets.
+It builds on the core, which never imports it. `plugin.py` is its only entry point.
 """

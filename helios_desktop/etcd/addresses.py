@@ -1,4 +1,4 @@
-"""The addresses of etcd: as etcdctl takes them, and legacy `ssh://` ones. Proxies are found as by etcdctl, too."""
+"""Parse etcd addresses and proxy settings the way etcdctl does. Also recognizes legacy `ssh://` addresses."""
 
 import re
 from typing import Final
@@ -8,7 +8,7 @@ from helios_desktop.core.sources.net.proxies import first_set, matches
 
 NAME: Final = "etcd"
 PORTS: Final = frozenset({2379, 4001, 12379, 22379, 32379})
-"""These are the client ports of etcd's distributions, and of the local clusters in its documentation."""
+"""Client ports used by etcd distributions and by the local cluster examples in the etcd docs."""
 
 _SOCKET: Final = re.compile(r"unix(s?):(?://)?(.*)", re.IGNORECASE | re.DOTALL)
 _MAX_SOCKET_BYTES: Final = 107
@@ -16,13 +16,19 @@ _ENDPOINT_SCHEME: Final = re.compile(r"([\w+]+://)?")
 
 
 def parse_own_address(text: str) -> Address | None:
-    """Parse a unix socket or a legacy `ssh://` address; None for any other. Raises `AddressError`."""
+    """Parse a Unix socket or legacy `ssh://` address.
+
+    Return None for other schemes, and raise `AddressError` if the address is invalid.
+    """
     scheme, separator, rest = text.partition("://")
     return ssh_address(rest, NAME) if separator and scheme.lower() == "ssh" else socket_address(text)
 
 
 def socket_address(text: str) -> Address | None:
-    """Parse `unix://path` or `unix:path`, with `unixs` for TLS; None for another scheme. Raises `AddressError`."""
+    """Parse `unix://path` or `unix:path`, or their `unixs` variants for TLS.
+
+    Return None for other schemes, and raise `AddressError` if the path is invalid.
+    """
     match = _SOCKET.fullmatch(text)
     if match is None:
         return None
@@ -33,7 +39,7 @@ def socket_address(text: str) -> Address | None:
 
 
 def etcd_endpoints(text: str) -> str:
-    """Return the value of etcdctl's `--endpoints` as addresses that are those of etcd on any port."""
+    """Add etcd schemes to an etcdctl `--endpoints` value, so the addresses are recognized as etcd on any port."""
     parts = (part.strip() for part in text.split(",") if part.strip())
     return ",".join(part if _SOCKET.match(part) else _ENDPOINT_SCHEME.sub(_etcd_scheme, part, 1) for part in parts)
 
@@ -43,9 +49,10 @@ def _etcd_scheme(match: re.Match[str]) -> str:
 
 
 def find_proxy(address: Address) -> tuple[str, str]:
-    """Return the variable with the proxy, and its value. gRPC reads the same ones with and without TLS.
+    """Return the name and value of the proxy environment variable that applies to an address.
 
-    In NO_PROXY, entries can have a port, and `.domain` and `*.domain` match only subdomains.
+    Like gRPC, this uses HTTPS_PROXY with or without TLS. NO_PROXY entries may include a port, and `.domain` and
+    `*.domain` only match subdomains.
     """
     _variable, text = first_set("NO_PROXY", "no_proxy")
     entries = [entry.strip().removesuffix(f":{address.port}") for entry in text.split(",")]

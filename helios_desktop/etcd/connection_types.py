@@ -1,4 +1,4 @@
-"""What the Connect dialog offers for etcd."""
+"""The etcd connection type for the Connect dialog."""
 
 from typing import Final
 

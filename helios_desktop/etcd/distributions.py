@@ -1,6 +1,6 @@
-"""Where the distributions of etcd put its ports and certificates. Pure.
+"""Default ports, certificate paths and log locations of etcd distributions such as kubeadm and k3s.
 
-All of this is from the source code of each distribution. `docs/how-to/kubernetes.md` says what was tested.
+The values come from each distribution's source code. See `docs/how-to/kubernetes.md` for which were tested.
 """
 
 import shlex
@@ -10,22 +10,22 @@ DEFAULT_PORT: Final = 2379
 
 
 class MetricsPort(NamedTuple):
-    """A port with `/metrics`. With TLS, it accepts the same certificates as the client port."""
+    """A port that serves `/metrics`. With TLS, it accepts the same certificates as the client port."""
 
     port: int
     is_encrypted: bool
 
 
 class Distribution(NamedTuple):
-    """One way to run etcd on a machine.
+    """File locations and ports of an etcd distribution.
 
     Attributes:
-        ca_file: A machine has this distribution if this file exists.
-        cert_file: The client certificate. A `*` stands for the name of the machine.
+        ca_file: The CA certificate. Its presence indicates that the distribution is installed.
+        cert_file: The client certificate. A `*` stands for the host name.
         key_file: The certificate's key, with `*` as in `cert_file`.
-        metrics: The ports with metrics apart from the client port, the preferred one first.
-        unit: The systemd unit that runs etcd and has its log; "" if it runs in a container.
-        log_files: The pattern of the container's log, including the rotated files.
+        metrics: The metrics ports other than the client port, in order of preference.
+        unit: The systemd unit that runs etcd and holds its log, or "" if it runs in a container.
+        log_files: A glob pattern for the container's log files, including rotated ones.
     """
 
     name: str
@@ -105,24 +105,24 @@ DISTRIBUTIONS: Final = (
         metrics=(MetricsPort(9090, is_encrypted=False),),
     ),
 )
-"""A machine with none of these files, such as one with Debian's package, has `DEFAULT_PORT` without TLS."""
+"""Known distributions. If none matches, as with the Debian package, `DEFAULT_PORT` without TLS is assumed."""
 
 METRICS_PORTS: Final = tuple(dict.fromkeys(port for distribution in DISTRIBUTIONS for port in distribution.metrics))
-"""These ports are tried if the distribution is unknown."""
+"""Metrics ports to try if the distribution is unknown."""
 
 _PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
 _LAST_LINES: Final = 500
 
 
 def programs_of(ca_file: str, period: str) -> dict[str, str]:
-    """Return the placeholders of advice for the distribution that has this CA file, or else for etcd under systemd."""
+    """Return the log command placeholders for the distribution with this CA file, defaulting to etcd under systemd."""
     found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
     programs: dict[str, str] = {}
     if found.unit:
         journal = f"journalctl -u {found.unit}"
         programs |= {"unit": found.unit, "log": f"{journal} {period}", "whole_log": journal}
     elif files := found.log_files.removesuffix("*"):
-        # Only root can list these folders, so its shell has to expand the pattern.
+        # Only root can list these directories, so the glob must be expanded by a root shell.
         readers = {"log": f"tail -n {_LAST_LINES}", "whole_log": "cat"}
         programs |= {name: shlex.join(["sudo", "sh", "-c", f"{reader} {files}"]) for name, reader in readers.items()}
     return programs

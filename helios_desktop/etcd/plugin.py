@@ -1,4 +1,4 @@
-"""What etcd adds to the core."""
+"""Plugin definition that registers the etcd source, rules, advice and error messages with the core."""
 
 from typing import Final
 

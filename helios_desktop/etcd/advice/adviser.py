@@ -1,4 +1,4 @@
-"""The `Adviser` for etcd."""
+"""Add etcd commands, documentation links and metric hints to troubleshooting advice."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -22,25 +22,25 @@ _URLS: Final[dict[str, str]] = {
     Procedure.REPLACE_MEMBER: procedures.REPLACE_MEMBER,
 }
 _METRICS_DUE_NS: Final = 8 * NS
-"""A session has tried the usual ports by then."""
+"""Time after which metrics are considered missing. By then, the session has tried all the usual ports."""
 
 
 class EtcdAdviser(Adviser):
-    """Supplies etcd's commands and documentation links for advice."""
+    """Adviser that supplies etcd commands and documentation links."""
 
     def complete(self, steps: Sequence[Step], state: ClusterState, nodes: Sequence[str], period: str) -> list[Step]:
-        """Add etcdctl and the distribution's log command."""
+        """Fill in the steps' etcdctl commands, distribution-specific log commands and links."""
         return [
             step._replace(command=build_command(step.command, state, nodes, period), link=self.url(step.link))
             for step in steps
         ]
 
     def url(self, link: str) -> str:
-        """Return the page of etcd's guide. The links in etcd's own rules are URLs already."""
+        """Return the etcd documentation URL for a procedure. Links that are already URLs are returned unchanged."""
         return _URLS.get(link, link)
 
     def blind_spot(self, evidence: Evidence) -> str:
-        """Name the members without metrics, and those without any connection."""
+        """Describe which members have no metrics and which have no connection at all."""
         text = evidence.capabilities.without_metrics
         now_ns = evidence.now_ns
         due_ns = evidence.paced(_METRICS_DUE_NS)
@@ -77,11 +77,14 @@ class EtcdAdviser(Adviser):
         return "Start etcd with --listen-metrics-urls and specify that port with --metrics-port."
 
     def missing_status(self, report: MemberReport) -> str:
-        """Name the limit of open files: a member that accepts no client still serves metrics on another port."""
+        """Explain a missing status if the member has reached its open file limit.
+
+        Such a member accepts no new clients, but still serves metrics on a separate port.
+        """
         if report.measurements and (limit := limit_text("It", report.measurements[-1])):
             return f"The member is not accepting new clients. {limit} Find the client that has the most connections."
         return ""
 
     def forecast(self, report: MemberReport) -> str:
-        """Extrapolate the growth of the database to its quota."""
+        """Forecast when the database will reach its quota."""
         return forecast_text(report)

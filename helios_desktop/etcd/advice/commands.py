@@ -1,4 +1,4 @@
-"""Builds the commands of advice for etcd. Like the core, it checks each value, because a recording can be hostile."""
+"""Build suggested shell commands for etcd. All values are validated, because recordings are untrusted."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -17,7 +17,7 @@ QUERIES: Final[dict[str, str]] = {
 
 
 def build_command(template: str, state: ClusterState, nodes: Sequence[str], period: str) -> str:
-    """Fill in a `Step.command` for the first of these members. A command for its host is prefixed with ssh."""
+    """Fill in a `Step.command` template for the first of `nodes`, wrapping `ON_HOST` commands in ssh."""
     template = QUERIES.get(template, template)
     node = nodes[0] if nodes else ""
     server = _best_server(state, nodes)
@@ -27,7 +27,7 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
 
 
 def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
-    """Return the server that a command should ask: a voter that is well, and if possible not the leader."""
+    """Choose the server that a command should query, preferring a healthy voter that is not the leader."""
 
     def doubts(observer: ObserverState) -> tuple[object, ...]:
         member = state.health.members.get(observer.node or "")

@@ -1,4 +1,4 @@
-"""etcd, over gRPC on its client port."""
+"""Live monitoring of etcd members over gRPC."""
 
 from importlib.util import find_spec
 from typing import Final
@@ -49,7 +49,7 @@ MEMBERS: Final = MemberSource(
     why_unsupported=_why_unsupported,
     check_plan=_check_plan,
     accepts_tokens=False,
-    max_bytes_per_minute=2_000_000,  # a member in an incident adds a tenth of that
+    max_bytes_per_minute=2_000_000,  # about ten times what a member produces during an incident
     default_port=DEFAULT_PORT,
     schemes=(NAME, "unix"),
     ports=PORTS,

@@ -1,4 +1,4 @@
-"""Decides when the certificate of a member is read: rarely, but in time to see it expire, or be renewed."""
+"""Check a member's TLS certificate periodically, and more often around its expiry."""
 
 import logging
 from collections.abc import Callable
@@ -11,26 +11,26 @@ from helios_protocol.timestamps import NS
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
 RETRY_CERTIFICATE_NS: Final = 60 * NS
 EXPIRED_CERTIFICATE_PERIOD_NS: Final = 4 * NS
-"""An expired certificate is critical, so its renewal must be noticed soon."""
+"""Check interval after a certificate has expired. This is critical, so a renewal must be detected quickly."""
 
 _log = logging.getLogger(__name__)
 
 
 class CertificateWatch:
-    """Reads when the certificate of one member expires."""
+    """Poller for the expiry time of one member's certificate."""
 
     def __init__(self, name: str, now_ns: Callable[[], int]) -> None:
-        """`name` is for the log."""
+        """Initialize the poller. `name` identifies the member in log messages."""
         self._name = name
         self._now_ns = now_ns
         self._due_ns = 0
 
     def make_due(self) -> None:
-        """Read the certificate at the next call, since a new connection can have another certificate."""
+        """Force a check on the next call, since a new connection may present a different certificate."""
         self._due_ns = 0
 
     async def read_if_due(self, connector: Connector) -> str:
-        """Return the text of the observation; "" if none is due, or the expiry is unknown."""
+        """Check the certificate if due, and return its expiry as observation text, or "" if not due or unknown."""
         now_ns = self._now_ns()
         if now_ns < self._due_ns:
             return ""
@@ -45,6 +45,6 @@ class CertificateWatch:
         elif expires_s * NS < now_ns:
             self._due_ns = now_ns + EXPIRED_CERTIFICATE_PERIOD_NS
         else:
-            # It may be renewed just before it expires.
+            # Check again just before expiry, in case of a last-minute renewal.
             self._due_ns = min(now_ns + CERTIFICATE_PERIOD_NS, max(now_ns + NS, (expires_s - 2) * NS))
         return str(expires_s or "")

@@ -32,9 +32,9 @@ from helios_system.timeouts import patient_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0
-"""A stream that is older has passed the handshake, so TLS is not why it ended."""
+"""Age after which a stream is assumed to have completed its handshake, ruling out TLS as the reason it closed."""
 TLS_PAUSE_S: Final = 5.0
-"""A failure of TLS stands this long unless the files change. A member logs each failed handshake."""
+"""Time to cache a TLS failure unless the certificate files change, because etcd logs every failed handshake."""
 
 
 @dataclass(frozen=True)
@@ -57,7 +57,7 @@ class _TlsFailure(NamedTuple):
 
 
 class Connector:
-    """Connects to one member over TCP, an HTTP proxy or a unix socket. Failures are raised as `CallError`."""
+    """Connection factory for one member, over TCP, an HTTP proxy or a Unix socket. Failures raise `CallError`."""
 
     def __init__(self, endpoint: Endpoint) -> None:
         self._endpoint = endpoint
@@ -70,7 +70,7 @@ class Connector:
         return await self._open(self._address, protocol, HTTP_2)
 
     def metrics_ports(self) -> Sequence[Address]:
-        """Return the port that the user has set, or else the client port and the metrics ports of all distributions."""
+        """Return the addresses to try for metrics: the configured port, or else the client port and all known ports."""
         address = self._address
         user_port = self._endpoint.metrics_port
         ports = METRICS_PORTS
@@ -120,9 +120,9 @@ class Connector:
         return failure
 
     async def measure_connect(self, timeout_s: float) -> float | None:
-        """Return how many seconds a TCP handshake takes, which the system completes without the member's process.
+        """Measure the TCP handshake time in seconds, or return None if a proxy is in use.
 
-        Return None if there is a proxy. Raises `CallError`.
+        The kernel completes the handshake even if the member's process is frozen. Raises `CallError` on failure.
         """
         if proxy_of(self._address) is not None:
             return None
@@ -136,9 +136,9 @@ class Connector:
         return time.perf_counter() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
-        """Return the certificate's expiry in seconds since the epoch; 0 if it has expired, None if unknown.
+        """Return the certificate's expiry in seconds since the epoch, 0 if it has expired, or None if unknown.
 
-        This needs a new handshake, because the open connection can be older than the certificate.
+        This needs a new handshake, because the open connection may be older than the certificate.
         """
         address = self._address
         tls = self._tls
@@ -156,7 +156,11 @@ class Connector:
         return None if certificate is None else certificate.expires_s
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
-        """Return the client URLs of a member. It cannot turn TLS off, and only a local one can name a socket."""
+        """Return a member's usable client addresses.
+
+        They must match this connection's use of TLS, so a member cannot downgrade it. Unix sockets are only accepted
+        for local members.
+        """
         peers = _addresses(member.peer_urls)
         is_local = self._address.is_loopback and bool(peers) and all(peer.is_loopback for peer in peers)
         addresses = _addresses(member.client_urls)
@@ -165,7 +169,7 @@ class Connector:
         return [address for address in addresses if address.is_encrypted is self._address.is_encrypted]
 
     def tool_access(self) -> ToolAccess:
-        """Return the `etcdctl` options that reach the member in the same way, without a user."""
+        """Return the `etcdctl` options equivalent to this connection, excluding the user."""
         tls = self._tls
         return ToolAccess(
             etcdctl_options(self._address, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
@@ -173,7 +177,10 @@ class Connector:
 
 
 def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bool:
-    """Any name, even localhost, can belong to another machine, and a local proxy forwards to one."""
+    """Return whether the connection's traffic stays on the local host.
+
+    The host name is not enough: even localhost may resolve to another machine, and a local proxy forwards traffic.
+    """
     if address.is_socket:
         return True
     peer = transport.get_extra_info("peername")
@@ -183,7 +190,8 @@ def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bo
 def is_forwarded(address: Address, member: Member) -> bool:
     """Return whether an address at which a member has responded is a tunnel or a forwarded port.
 
-    It is if the member advertises only other ports, or if it is a loopback address and the member runs elsewhere.
+    This is the case if the member advertises only other ports, or if it is a loopback address and the member runs
+    elsewhere.
     """
     clients = _addresses(member.client_urls)
     if address.is_socket or not clients:
@@ -191,7 +199,7 @@ def is_forwarded(address: Address, member: Member) -> bool:
     if all(client.port != address.port for client in clients):
         return True
 
-    # Wherever a member runs, it can advertise loopback.
+    # Ignore loopback URLs, which a member may advertise wherever it runs.
     hosts = [url for url in (*clients, *_addresses(member.peer_urls)) if not url.is_loopback]
     hosts = [url for url in hosts if url.host not in WILDCARD_HOSTS]
     if not hosts:
@@ -203,7 +211,7 @@ def is_forwarded(address: Address, member: Member) -> bool:
 
 
 def _is_this_machine(address: Address) -> bool:
-    """Return whether the system would send to this IP address from the same one. No packet is sent."""
+    """Return whether an IP address is local, by comparing it with the route's source address. Sends no packets."""
     if address.host == "localhost":
         return True
     with contextlib.suppress(OSError, UnicodeError):
@@ -215,7 +223,7 @@ def _is_this_machine(address: Address) -> bool:
 
 
 def _addresses(urls: Iterable[str]) -> list[Address]:
-    """Return the addresses of a member's valid URLs."""
+    """Parse a member's URLs into addresses, skipping invalid ones."""
     found = []
     for url in urls:
         with contextlib.suppress(AddressError):

@@ -1,4 +1,4 @@
-"""The options with which `etcdctl` reaches a member as the monitor does, so that the commands of advice work. Pure."""
+"""Build `etcdctl` command lines that use the same connection settings as the monitor."""
 
 import re
 import shlex
@@ -14,13 +14,16 @@ from helios_desktop.etcd.distributions import programs_of
 _OPTIONS: Final = ("endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "user")
 _VALUE: Final = re.compile(r"[\w .:/@=+\[\]-]{1,500}")
 _OWN_ENVIRONMENT: Final = 'env -i PATH="$PATH"'
-"""The user's ETCDCTL_ variables can be those of another cluster, and etcdctl refuses an option that is set there."""
+"""Command prefix that clears the environment.
+
+The user's ETCDCTL_ variables may refer to another cluster, and etcdctl rejects options that are set both ways.
+"""
 
 
 def etcdctl_options(
     address: Address, ca_file: str, cert_file: str, key_file: str, *, skips_verify: bool
 ) -> dict[str, str]:
-    """Return the endpoint and the options for TLS. `key_file` is "" if the key is in `cert_file`."""
+    """Return the endpoint and TLS options for etcdctl. `key_file` is "" if the key is in `cert_file`."""
     scheme = "unix" if address.is_socket else "http"
     if not address.is_encrypted:
         return {"endpoints": f"{scheme}://{address.host_and_port}"}
@@ -36,19 +39,19 @@ def etcdctl_options(
 
 
 def with_user(access: ToolAccess, user: str) -> ToolAccess:
-    """Return the access for a user, "" for none, whose password etcdctl will ask for."""
+    """Add `user` to the options unless it is empty. etcdctl will prompt for the password."""
     return replace(access, options={**access.options, "user": user}) if user else access
 
 
 def advice_programs(capabilities: Capabilities, period: str) -> dict[str, str]:
-    """Return the placeholders for the commands of advice, quoted for a POSIX shell. `capabilities` can be hostile.
+    """Return shell-quoted placeholder values for suggested commands.
 
-    There is no `etcdctl` without an endpoint, or if an option has an unusual value.
+    `capabilities` is untrusted, so `etcdctl` is omitted if an option has an unusual value or there is no endpoint.
     """
     access = capabilities.tool or ToolAccess()
     programs = programs_of(access.options.get("cacert", ""), period)
     if access.host:
-        return programs  # recorded over SSH: on this machine, the endpoint would be another server
+        return programs  # recorded over SSH, so the endpoint would refer to a different server locally
 
     options = {name: access.options[name] for name in _OPTIONS if name in access.options}
     if "endpoints" in options and all(map(_VALUE.fullmatch, options.values())):

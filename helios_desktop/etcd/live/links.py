@@ -1,7 +1,7 @@
-"""Counts the working links between etcd members, from the bytes of their heartbeats, and keeps their round trips. Pure.
+"""Infer the number of working etcd peer links from heartbeat traffic, and track their round-trip times.
 
-Each link has a heartbeat of its own every 5/3 s, whatever Raft does. The metrics count those of all links together.
-`etcd_network_active_peers` is no substitute: it stays the same through a partition.
+Each link sends a heartbeat every 5/3 s, independently of Raft. The metrics only report the total bytes for all links.
+`etcd_network_active_peers` cannot be used instead, because it does not change during a partition.
 """
 
 from collections.abc import Sequence
@@ -16,20 +16,26 @@ from helios_protocol.timestamps import NS, EpochNs
 
 _BEAT_NS: Final = 5 * NS // 3
 _BEAT_BYTES: Final = {"3.5": 60, "3.6": 40}
-"""The size is internal to etcd, so links are counted only for the versions that were measured."""
+"""Link heartbeat size by etcd version. It is an etcd internal, so links are only counted for measured versions."""
 _JITTER_NS: Final = 3 * NS // 10
 _MAX_INTERVAL_NS: Final = 5 * NS
-"""A longer interval says too little about the present, unless all are that long."""
+"""Maximum scrape interval that still reflects the current state. Extended if the polling period is longer."""
 _KEPT_INTERVALS: Final = 6
 _SUCCESSIVE_NS: Final = range(20 * NS, 70 * NS)
-"""Round trips are published every 30 s, by two probers that can fall into different scrapes."""
+"""Range of intervals at which two round-trip times count as consecutive.
+
+They are published every 30 s by two probers, whose results may land in different scrapes.
+"""
 _FIRST_SHARE: Final = 1 / 16
-"""The average begins at 0, and each probe adds an eighth. One of the two probers may have had none yet."""
+"""Smallest fraction of the true round-trip time that the first published value may show.
+
+The moving average starts at 0 and each probe adds an eighth, but one of the two probers may not have run yet.
+"""
 _ROUNDING_MS: Final = 0.002
 
 
 class LinkBytes(Struct, frozen=True, gc=False):
-    """The bytes of link heartbeats that arrived between two scrapes, which is at least this time."""
+    """Link heartbeat bytes received between two scrapes, which cover at least `since_ns` to `until_ns`."""
 
     since_ns: EpochNs
     until_ns: EpochNs
@@ -37,18 +43,21 @@ class LinkBytes(Struct, frozen=True, gc=False):
 
 
 def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes, period_ns: int = 0) -> tuple[LinkBytes, ...]:
-    """Return the last intervals, with the next one. `period_ns` is that of the scrapes, if it is known."""
+    """Append `new` to the recent intervals, or reset them if it is too long. `period_ns` is the scrape period or 0."""
     is_recent = new.until_ns - new.since_ns <= max(_MAX_INTERVAL_NS, period_ns + NS)
     return (*intervals[1 - _KEPT_INTERVALS :], new) if is_recent else ()
 
 
 def count_links(intervals: Sequence[LinkBytes], version: str, peers: int) -> tuple[int, int] | tuple[None, None]:
-    """Return how many links at most have worked all the time, and since when; None if that is unknown."""
+    """Return an upper bound on the number of continuously working links, and the start of the period it covers.
+
+    Both values are None if unknown.
+    """
     size = _beat_bytes(version)
     if not size or not peers:
         return None, None
 
-    # With more peers it takes longer until a missing link outweighs one additional beat of each of the others.
+    # With more peers, it takes longer for a missing link to outweigh one extra heartbeat from each of the others.
     needed = min(max(peers, 2), 4)
     received = 0
     for interval in reversed(intervals):
@@ -60,7 +69,7 @@ def count_links(intervals: Sequence[LinkBytes], version: str, peers: int) -> tup
 
 
 def raft_bytes(scrape: Scrape, version: str) -> int:
-    """Return how many bytes a member has sent to its peers beyond what the heartbeats of its links can explain."""
+    """Return the number of bytes that a member sent to its peers, excluding link heartbeats."""
     beats = (round((scrape.interval_ms or 0) * 1e6) + _JITTER_NS) // _BEAT_NS + 1
     heartbeats = beats * (_beat_bytes(version) or max(_BEAT_BYTES.values()))
     return sum(max(0, sent - heartbeats) for sent in scrape.by_member(SENT).values())
@@ -69,7 +78,7 @@ def raft_bytes(scrape: Scrape, version: str) -> int:
 def next_round_trip(
     known: Sourced[PeerRoundTrip] | None, ms: float, observation: Observation
 ) -> Sourced[PeerRoundTrip]:
-    """Return what is known after a member has published a round trip. On a link that is cut, it repeats the last."""
+    """Update a peer's round-trip time. Ignore repeated values, which etcd keeps publishing when a link is down."""
     if known is None:
         return Sourced(PeerRoundTrip(ms, 0, ms / _FIRST_SHARE, observation.received_ns), observation)
     passed_ns = observation.received_ns - known.at_ns

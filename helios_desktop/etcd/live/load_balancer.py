@@ -1,7 +1,7 @@
-"""Reaches one member through a load balancer or `etcd grpc-proxy`.
+"""Reach a specific etcd member through a load balancer or `etcd grpc-proxy`.
 
-The first passes each connection to another member, and the second each call. Neither lets a client choose, so a call
-is repeated until the right member responds.
+A load balancer picks a member per connection, and the proxy per call. Neither lets the client choose, so calls are
+retried until the right member responds.
 """
 
 import asyncio
@@ -24,31 +24,31 @@ from helios_protocol.messages import MAX_MEMBERS
 
 _SAMPLES: Final = 5
 _MAX_CALLS: Final = 60
-"""If a busy proxy passes calls to five members at random, that many miss one of them once a week."""
+"""Maximum attempts per read. With random routing to five members, all attempts miss about once a week."""
 _PATIENCE_S: Final = 0.1
-"""The next call does not wait longer for the last one, which may have gone to a frozen member."""
+"""Time to wait for a call before starting the next, in case it was routed to a frozen member."""
 _JITTER_S: Final = 0.002
-"""Sessions that call in step could get each other's members for ever."""
+"""Maximum random delay before a call. Sessions in lockstep could otherwise keep reaching each other's members."""
 _STICKY_CALLS: Final = 6
-"""If the same member responds that often, it is the connection that leads to it."""
+"""Number of consecutive responses from one member after which the connection is assumed to be pinned to it."""
 _PATH: Final = re.compile("/([0-9a-f]{1,16})")
 
 
 def through_front(front: Address, member_id: str) -> Address:
-    """Return the address of one member behind a front. `member_id` is decimal."""
+    """Return the address of one member behind a load balancer. `member_id` is decimal."""
     return replace(front, path=f"/{hexadecimal(member_id)}")
 
 
 def member_behind(address: Address) -> str:
-    """Return the decimal id in an address of `through_front`, "" for any other."""
+    """Extract the decimal member ID from an address built by `through_front`, or return "" for other addresses."""
     match = _PATH.fullmatch(address.path)
     return "" if match is None else str(int(match[1], 16))
 
 
 def list_of_seen(status: StatusResponse, seen: Iterable[str]) -> str:
-    """Return a member list of those that have responded or lead, for a front that lists only itself.
+    """Synthesize a member list from the leader and the members seen so far, for a proxy that only lists itself.
 
-    `etcd grpc-proxy` does that, unless it is started with `--advertise-client-url ""`.
+    `etcd grpc-proxy` behaves this way unless it is started with `--advertise-client-url ""`.
     """
     member_ids = sorted({*seen, status.header.member_id, status.leader} - {"0"})[:MAX_MEMBERS]
     members = [{"ID": member_id, "name": hexadecimal(member_id)} for member_id in member_ids]
@@ -56,7 +56,7 @@ def list_of_seen(status: StatusResponse, seen: Iterable[str]) -> str:
 
 
 async def sample_members(client: EtcdClient) -> set[str]:
-    """Return the ids of the members that respond to some calls on some new connections."""
+    """Make several status calls on several new connections, and return the IDs of the members that respond."""
     found = set()
     for _ in range(_SAMPLES):
         await client.close()
@@ -70,10 +70,13 @@ async def sample_members(client: EtcdClient) -> set[str]:
 
 
 async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str, float]:
-    """Return the response of this member or of the front itself, and how many seconds it took. Raises `CallError`."""
+    """Retry a call until the given member, or the proxy itself, responds.
+
+    Return the response and its latency in seconds. Raises `CallError` on failure.
+    """
 
     async def read() -> tuple[str, float]:
-        await asyncio.sleep(random.uniform(0, _JITTER_S))  # noqa: S311 - no secret
+        await asyncio.sleep(random.uniform(0, _JITTER_S))  # noqa: S311 - not used for security
         since_s = time.perf_counter()
         return await client.read(call), time.perf_counter() - since_s
 
@@ -97,7 +100,7 @@ async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str
     except CallError as error:
         if error.failure.cause is not Cause.REFUSED:
             raise
-        # It is the front that does not run.
+        # The refusal comes from the load balancer, so it does not mean that the member is down.
         raise CallError(Failure(Cause.UNREACHABLE, error.failure.detail)) from None
     finally:
         for task in calls:

@@ -1,4 +1,4 @@
-"""Finds out how to connect to the etcd of this machine: from etcdctl's variables, or the files of its distribution."""
+"""Discover local etcd connection settings from etcdctl's environment variables and known certificate paths."""
 
 import asyncio
 import ipaddress
@@ -30,9 +30,10 @@ _PLAIN: Final = Distribution("", "", "", "")
 
 
 async def local_access(environment: Mapping[str, str], searches_files: bool) -> LocalAccess:
-    """Return how `etcdctl` would connect. With `searches_files`, look for the files of each distribution as well.
+    """Return the connection settings that `etcdctl` would use.
 
-    These are used only if no variable names a certificate or an endpoint.
+    If `searches_files` is true and the environment sets no certificate or endpoint, fall back to the certificates of an
+    installed distribution.
     """
     username, has_password, password = environment.get("ETCDCTL_USER", "").partition(":")
     access = LocalAccess(
@@ -63,7 +64,10 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
 
 
 def _installed(distribution: Distribution) -> Distribution | None:
-    """Return the distribution with this machine's file names; None if no file exists. A closed folder may have them."""
+    """Resolve a distribution's file names on this host, or return None if it is not installed.
+
+    An unreadable directory is assumed to contain the files.
+    """
     prefix, star, suffix = distribution.key_file.partition("*")
     try:
         Path(distribution.ca_file).stat()
@@ -75,7 +79,7 @@ def _installed(distribution: Distribution) -> Distribution | None:
         return distribution
     except OSError:
         return None
-    # A machine can have the files of all nodes. Each of them works, but its own is the one that is renewed first.
+    # A host may have the certificates of all nodes. Any of them works, but its own is renewed first.
     names = [path.removeprefix(prefix).removesuffix(suffix) for path in paths]
     own = platform.node().partition(".")[0]
     name = min(names, key=lambda name: name.partition(".")[0] != own, default=None)
@@ -85,15 +89,15 @@ def _installed(distribution: Distribution) -> Distribution | None:
 
 
 def _unreadable(distribution: Distribution) -> str:
-    """Return the first of the distribution's files that this user cannot read; "" if there is none."""
+    """Return the first of the distribution's files that this user cannot read, or "" if there is none."""
     paths = (distribution.ca_file, distribution.cert_file, distribution.key_file)
     return next((path for path in paths if not os.access(path, os.R_OK)), "")
 
 
 async def _running(installed: Sequence[Distribution]) -> Distribution:
-    """Return the distribution whose etcd runs here. The files of others can be left over from an earlier installation.
+    """Determine which distribution is running, since others may be left over from earlier installations.
 
-    If no member responds, it is the one with the latest certificate.
+    If no member responds, choose the distribution with the newest certificate.
     """
     listening = [distribution for distribution in installed if _listening_hosts(distribution.port)]
     readable = [distribution for distribution in listening if not _unreadable(distribution)]
@@ -127,8 +131,8 @@ def _changed_s(distribution: Distribution) -> float:
 
 
 async def _handshake(port: int, tls: Tls) -> Cause:
-    """Return why a TLS handshake with this port of this machine fails; `Cause.NONE` if the certificate is trusted."""
-    # aiohttp takes 0.2 s to import, so it is not imported at the start.
+    """Try a TLS handshake with a local port, and return the failure cause, or `Cause.NONE` on success."""
+    # Import lazily, because aiohttp would add 0.2 s to startup.
     from helios_desktop.etcd.live.connector import Connector  # noqa: PLC0415 - see above
 
     connector = Connector(Endpoint(replace(_local_address(port), scheme="https"), Credentials(), tls))
@@ -147,7 +151,7 @@ def _local_address(port: int) -> Address:
 
 
 def _listening_hosts(port: int) -> list[str]:
-    """Return the addresses of this machine at which the port is open, loopback first; none except on Linux."""
+    """Return the local addresses listening on a port, loopback first. The list is always empty except on Linux."""
     addresses = [address for address, open_port in _listening_sockets() if open_port == port]
     addresses = [ipaddress.ip_address(_LOOPBACK) if address.is_unspecified else address for address in addresses]
     addresses.sort(key=lambda address: (not address.is_loopback, address.version, address.packed))
@@ -158,6 +162,6 @@ def _listening_sockets() -> Iterator[tuple[ipaddress.IPv4Address | ipaddress.IPv
     for table in _SOCKET_TABLES:
         with suppress(OSError):
             for host, port in _LISTENING.findall(table.read_text("ascii")):
-                # The address is written as 32-bit numbers in the byte order of this machine.
+                # The address is encoded as 32-bit words in host byte order.
                 words = (int(host[at : at + 8], 16).to_bytes(4, sys.byteorder) for at in range(0, len(host), 8))
                 yield ipaddress.ip_address(b"".join(words)), int(port, 16)

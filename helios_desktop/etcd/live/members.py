@@ -1,7 +1,7 @@
-"""Finds the address at which each etcd member can be watched.
+"""Discover a reachable address for each etcd member.
 
-A member can advertise several URLs, of which some lead nowhere from this machine, or to another member. The address
-that the user has named can also be a tunnel, a load balancer or a proxy.
+A member may advertise several URLs, some of which are unreachable from this host or point to a different member. The
+configured address may also be a tunnel, load balancer or proxy.
 """
 
 import asyncio
@@ -26,23 +26,23 @@ from helios_protocol.messages import MAX_MEMBERS
 
 TRY_TIMEOUT_S: Final = 1.5
 RETRY_S: Final = 30.0
-"""The addresses of a member are tried this often while none of them leads to it."""
+"""Interval between attempts to reach a member that has no confirmed address."""
 _MAX_ADDRESSES: Final = 4
-"""A member has at most this many addresses."""
+"""Maximum number of addresses to try per member."""
 FOLLOWER_LIST_POLLS: Final = 4
-"""If a follower seems to have applied only writes, its member list is read at every fourth status.
+"""Number of status polls between member list refreshes on a follower that appears to have applied only writes.
 
-It does not read its revision and its index at the same instant, so a write can hide a change of the members.
+etcd does not read the revision and the index atomically, so a write can mask a membership change.
 """
 
 _log = logging.getLogger(__name__)
 
 
 class MemberFinder:
-    """Finds the members that the server at one address lists. All ids are etcd's decimal ones.
+    """Address discovery for the members listed by one server. All IDs are decimal etcd member IDs.
 
     Attributes:
-        seen: The members that have responded at the address, if the address can be a front.
+        seen: The members that have responded at the server's address, if it may be a load balancer.
     """
 
     def __init__(self, endpoint: Endpoint, connector: Connector, may_try: Callable[[], bool]) -> None:
@@ -57,21 +57,21 @@ class MemberFinder:
         self._retry_s = 0.0
 
     def is_own_address(self, listed: MemberList, member_id: str) -> bool:
-        """Return whether the address is known to lead to this member only."""
+        """Return whether the endpoint is one of the member's advertised addresses, and so reaches only that member."""
         member = listed.find(member_id)
         return member is not None and self._endpoint.address in self._connector.addresses_of(member)
 
     def confirmed(self, member_id: str) -> Address | None:
-        """Return the advertised address at which a member has responded; None if there is none."""
+        """Return the advertised address at which a member has responded, or None if there is none."""
         return self._confirmed.get(member_id)
 
     async def is_front(self, client: EtcdClient) -> bool:
-        """Return whether several members respond at the address."""
+        """Return whether the address is a load balancer or proxy, by checking if several members respond there."""
         self.seen = await sample_members(client)
         return len(self.seen) > 1
 
     async def find(self, listed: MemberList, own_id: str, *, is_front: bool) -> Mapping[str, Address]:
-        """Return the addresses by id. A member that does not respond has one only if the others can be reached."""
+        """Return member addresses by ID. Unresponsive members are only included if another member is reachable."""
         if listed.members != self._listed:
             self._listed = listed.members
             self._candidates = self._find_candidates(listed)
@@ -107,7 +107,7 @@ class MemberFinder:
         return {}
 
     def _find_candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
-        """Return the addresses that can lead to each member, the most likely first."""
+        """Return the candidate addresses for each member, most likely first."""
         advertised = {member.id: dict.fromkeys(self._connector.addresses_of(member)) for member in listed.members}
         users = Counter(address for addresses in advertised.values() for address in addresses)
         found = {}
@@ -128,7 +128,7 @@ class MemberFinder:
     async def _sender_at(self, address: Address) -> str:
         if not self._may_try():
             return ""
-        # Behind a tunnel, a loopback address belongs to another program, which must not get the password.
+        # When tunnelling, an advertised loopback address reaches an unrelated process, which must not get the password.
         credentials = Credentials() if address.is_loopback else self._endpoint.credentials
         endpoint = replace(self._endpoint, address=address, credentials=credentials)
         connector = Connector(endpoint)
@@ -151,9 +151,9 @@ class MemberFinder:
 
 
 def may_list_differ(before: StatusResponse | None, status: StatusResponse, polls: int) -> bool:
-    """Return whether the member list can have changed since an earlier status, `polls` statuses ago.
+    """Return whether the member list may have changed since the status `before`, which was `polls` polls ago.
 
-    Each change of the members is an entry in the Raft log, and one that does not raise the revision.
+    A membership change adds a Raft log entry without increasing the revision.
     """
     if before is None:
         return True

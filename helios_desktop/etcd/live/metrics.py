@@ -1,6 +1,6 @@
-"""The few metrics of a member that are used, out of the thousands in its response to `/metrics`. Pure.
+"""Parse etcd's `/metrics` response and extract the few metrics that the monitor uses. Performs no I/O.
 
-A recording contains what is new since the last response: 1 kB instead of 200 kB.
+Only gauges and counter deltas are recorded, which takes 1 kB per scrape instead of 200 kB.
 """
 
 import re
@@ -16,11 +16,11 @@ from helios_protocol.messages import MAX_INT64, Stats
 
 
 class _Histogram(NamedTuple):
-    """The histogram of one kind of write, in seconds.
+    """Definition of a disk write latency histogram, whose buckets are in seconds.
 
     Attributes:
-        recommended_ms: etcd's documentation recommends a lower 99th percentile (FAQ, "apply entries took too long").
-        slow_ms: Above this, a write is slow. It is a limit of a bucket, about ten times the recommendation: after 0.1 s
+        recommended_ms: The p99 limit recommended by the etcd docs (FAQ, "apply entries took too long").
+        slow_ms: The threshold for a slow write, a bucket boundary at about ten times the recommendation. After 0.1 s
             the leader should have sent a heartbeat, and at 0.25 s etcd's own alert rules warn.
     """
 
@@ -31,10 +31,10 @@ class _Histogram(NamedTuple):
 
 
 class _Field(NamedTuple):
-    """A metric that becomes a field of `Measurement` as it is. It can be missing, and is ignored if it is impossible.
+    """A metric that maps directly to a `Measurement` field. Missing and out-of-range values are ignored.
 
     Attributes:
-        digits: The value is rounded to this many significant digits, since noise makes a recording large.
+        digits: The number of significant digits to keep, since noise increases the size of recordings.
     """
 
     field: str
@@ -64,7 +64,7 @@ FIELDS: Final = {
     _MESSAGES.format("Watch", "Watch", "bidi_stream"): _Field("watch_responses", is_gauge=False, digits=2),
     _MESSAGES.format("Snapshot", "Maintenance", "server_stream"): _Field("backup_parts", is_gauge=False),
 }
-"""These are the fields by metric name. To read another metric, add a line here and a field in `Measurement`."""
+"""`Measurement` fields by metric name. To read another metric, add an entry here and a field to `Measurement`."""
 _HISTOGRAMS: Final = (
     _Histogram("WAL fsync", "etcd_disk_wal_fsync_duration_seconds", 10, 128),
     _Histogram("backend commit", "etcd_disk_backend_commit_duration_seconds", 25, 256),
@@ -106,7 +106,7 @@ _LIMIT: Final = r"[0-9]{1,9}(?:\.[0-9]{1,20})?"
 
 
 def _any_of(names: Iterable[tuple[str, str]]) -> str:
-    """Return a pattern for names, each with a pattern for its labels, in which a shared beginning is compared once."""
+    """Build a regex that matches any of the (name, label pattern) pairs, with common prefixes factored out."""
     first, *others = ordered = sorted(names)
     if not others:
         return re.escape(first[0]) + first[1]
@@ -122,25 +122,25 @@ _NAME: Final = _any_of(
 )
 _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
 MAX_LINES: Final = 100_000
-"""The metrics usually have 2 000 lines."""
+"""Maximum number of lines in a `/metrics` response. A typical response has 2,000."""
 _MAX_USED: Final = 1_000
-"""A member has about 70 of the metrics that are used, and five more for each peer that it ever had."""
+"""Maximum number of matching series. A member has about 70, plus five for each peer it has ever had."""
 _CLOCK_TOLERANCE_S: Final = 2.0
 _LAST_LIMIT_S: Final = 8.192
 
 Amount = Annotated[float, Meta(ge=0, lt=float(MAX_INT64))]
 Metrics = Mapping[str, float]
-"""The values by their names, with their labels as in `/metrics`."""
+"""Metric values keyed by name and labels, as written in `/metrics`."""
 
 
 class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
-    """What is recorded of a response to `/metrics`.
+    """The recorded form of a `/metrics` response.
 
     Attributes:
-        values: The gauges, and how much each counter rose since the last response. Zeros are left out, except for the
+        values: The gauge values and the counter increases since the previous scrape. Zeros are omitted, except for the
             gauges in `FIELDS`.
-        interval_ms: The time since the last response; None if there was none from this process.
-        uptime_s: How long the process has been running; None if that is unknown.
+        interval_ms: The time since the previous scrape, or None if this is the first for the process.
+        uptime_s: The process uptime, or None if unknown.
     """
 
     took_ms: Amount
@@ -150,19 +150,19 @@ class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
     has_restarted: bool = False
 
     def count(self, name: str) -> int:
-        """Return a value as a whole number."""
+        """Return a metric's value rounded to an integer, or 0 if it is missing."""
         return round(self.values.get(name, 0))
 
     def by_member(self, name: str) -> dict[str, int]:
-        """Return the values of a metric by the hexadecimal id in its label."""
+        """Return a metric's values, keyed by the hexadecimal member ID in their label."""
         prefix = name + "{"
         return {key.split('"')[1]: round(value) for key, value in self.values.items() if key.startswith(prefix)}
 
 
 def read_metrics(text: str, member_id: str = "") -> Metrics:
-    """Return the metrics that are used. `member_id` is hexadecimal, "" for any member.
+    """Parse the relevant metrics from a `/metrics` response. `member_id` is hexadecimal, or "" to accept any member.
 
-    Raises `ValueError` if they are not those of this member, or if a value is not an amount.
+    Raises `ValueError` if the response is not from that member, is too large, or contains an invalid value.
     """
     id_prefix = '\netcd_server_id{server_id="'
     if member_id:
@@ -174,10 +174,10 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
 
     lines = list(islice(_USED_LINE.finditer(f"\n{text}\n"), _MAX_USED + 1))
     metrics = {line[1]: float(line[2]) for line in lines}
-    if metrics.get(_COMPACT_REVISION) == -1:  # it was never compacted
+    if metrics.get(_COMPACT_REVISION) == -1:  # never compacted
         metrics[_COMPACT_REVISION] = 0
 
-    # etcd's counts of watchers can fall below zero, and the limit of open files can be infinite.
+    # etcd's watcher counts can go negative, and the open file limit can be infinite.
     metrics = {name: value for name, value in metrics.items() if name not in FIELDS or 0 <= value < MAX_INT64 / 2}
     if not all(0 <= value < MAX_INT64 for value in metrics.values()) or not 0 < len(lines) <= _MAX_USED:
         raise ValueError("no metrics of etcd")
@@ -187,7 +187,7 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
 def scrape_of(
     before: Metrics | None, after: Metrics, *, took_ms: float, interval_ms: float, now_s: int | None
 ) -> Scrape:
-    """Return what is new in `after`. `now_s` is the member's own clock, from which its uptime follows."""
+    """Build a `Scrape` from two consecutive readings. `now_s` is the member's clock, used to compute its uptime."""
     gauges = {
         name: _rounded(name, value)
         for name, value in after.items()
@@ -199,7 +199,7 @@ def scrape_of(
         return Scrape(took_ms, gauges, None, uptime_s)
 
     differences = {name: value - before.get(name, 0) for name, value in after.items() if not name.startswith(GAUGES)}
-    # The start time also changes if the member's clock is set.
+    # The start time also changes if the member's clock is adjusted.
     is_young = uptime_s is not None and uptime_s <= interval_ms / 1000 + _CLOCK_TOLERANCE_S
     has_new_start = is_young and started_s != before.get(_STARTED)
     if has_new_start or any(value < 0 for value in differences.values()):
@@ -214,18 +214,18 @@ def _rounded(name: str, value: float) -> float:
 
 
 def fields_of(scrape: Scrape) -> dict[str, int]:
-    """Return the values of `FIELDS` that the scrape has, by the name of their field."""
+    """Return the scrape's `FIELDS` values, keyed by `Measurement` field name."""
     return {FIELDS[name].field: round(value) for name, value in scrape.values.items() if name in FIELDS}
 
 
 def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:
-    """Return how long each kind of write to the disk took since the last response."""
+    """Return latency statistics for each kind of disk write since the previous scrape."""
     writes = []
     for name, family, recommended_ms, slow_ms in _HISTOGRAMS:
         prefix = f'{family}_bucket{{le="'
         buckets = {float(key[len(prefix) : -2]): scrape.count(key) for key in scrape.values if prefix in key}
         if buckets and min(buckets) != float("inf"):
-            buckets[min(buckets) / 2] = 0  # empty buckets are left out, and each limit is twice the one before
+            buckets[min(buckets) / 2] = 0  # empty buckets are omitted, and each bound is twice the previous one
         elif buckets:
             buckets[_LAST_LIMIT_S] = 0
         stats = _stats(buckets)
@@ -237,9 +237,9 @@ def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:
 
 
 def round_trips_ms(scrape: Scrape) -> dict[str, float]:
-    """Return the round trips that the member published since the last response, by the hexadecimal id of the peer.
+    """Return the round-trip times published since the previous scrape, keyed by hexadecimal peer ID.
 
-    It publishes a moving average of its probes every 30 s. If they fail, it repeats the last one, or 0 if there was
+    etcd publishes a moving average of its probes every 30 s. If they fail, it repeats the last value, or 0 if there was
     none.
     """
     round_trips = {}
@@ -251,13 +251,13 @@ def round_trips_ms(scrape: Scrape) -> dict[str, float]:
 
 
 def _stats(histogram: Mapping[float, int]) -> Stats | None:
-    """Return the statistics of a histogram in milliseconds: by limit, how many values were at most as large."""
+    """Compute statistics in milliseconds from a histogram that maps upper bounds in seconds to cumulative counts."""
     limits = sorted(histogram)
     counts = [histogram[limit] for limit in limits]
     total = counts[-1] if counts else 0
     if total < 1:
         return None
-    # The last limit is infinite: a value beyond the one before it counts as that.
+    # Clamp values in the +Inf bucket to the highest finite bound.
     edges = [0.0, *limits[:-1], limits[-2] if len(limits) > 1 else 0.0]
     buckets = [
         (low, high, below, up_to)

@@ -1,4 +1,4 @@
-"""Turns the observations of an etcd member into its report. Pure."""
+"""Parse observations from an etcd member into a `MemberReport`. Performs no I/O."""
 
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
@@ -52,7 +52,7 @@ CAPABILITIES: Final = Capabilities(
     lists_servers=True,
     detects_freeze=True,
     status_period_ns=STATUS_PERIOD_NS,
-    contact_timeout_ns=18 * NS // 10,  # one interval between two scrapes, which can be a little short
+    contact_timeout_ns=18 * NS // 10,  # one scrape interval, with a margin for jitter
     has_topics=False,
     pushes_changes=False,
     reports_candidates=False,
@@ -63,23 +63,23 @@ CAPABILITIES: Final = Capabilities(
     ),
 )
 _KEPT_DATA_HASHES: Final = 16
-"""A confirmed difference must outlast later comparisons that have no result."""
+"""Number of data hashes to keep, so that a confirmed mismatch outlasts later inconclusive comparisons."""
 _UPTIME_TOLERANCE_NS: Final = 3 * NS
-"""The uptime follows from a clock with whole seconds."""
+"""Tolerance for jitter in the computed start time. The member's clock only has one-second resolution."""
 
 
 class EtcdMemory(Struct, frozen=True, gc=False):
-    """What is needed to read the later responses of a member. All ids are etcd's decimal ones.
+    """Reader state carried between a member's responses. All IDs are decimal etcd member IDs.
 
     Attributes:
-        listed: The member list that has the names. A learner refuses that request, and has the list of another member.
-        listed_ns: When that list arrived.
-        leader_id: The leader that it names, "0" for none.
-        leader_ns: Since when it has done so in this term.
-        connect_ms: How long a TCP handshake takes.
-        contacts: The contact with each peer by id, including peers from which the member expects no messages.
-        link_bytes: The last intervals between two scrapes, without a break.
-        slowdown: The session's factor on the usual polling periods.
+        listed: The member list used to resolve names. Learners reject list requests, so they use another member's list.
+        listed_ns: The time that list arrived.
+        leader_id: The leader according to this member, or "0" if there is none.
+        leader_ns: The time the member first reported that leader in the current term.
+        connect_ms: The TCP handshake time.
+        contacts: The link status of each peer by ID, including peers from which the member expects no messages.
+        link_bytes: The heartbeat traffic in the most recent consecutive scrape intervals.
+        slowdown: The session's polling interval multiplier.
     """
 
     member_id: str = "0"
@@ -94,13 +94,13 @@ class EtcdMemory(Struct, frozen=True, gc=False):
 
 
 _Read = tuple[EtcdMemory, MemberReport] | None
-"""The new memory and report; None if the text of the observation is malformed."""
+"""The updated reader state and report, or None if the observation is malformed."""
 
 
 def read(
     memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
 ) -> ParseResult[EtcdMemory]:
-    """Return the memory and the report after an observation. No text raises an exception."""
+    """Apply an observation and return the updated reader state and report. Never raises on malformed input."""
     if observation.kind is Kind.CONNECTION:
         return _read_connection(memory, report, observation)
     if observation.source == PACE and (change := parse(ConnectionChange, observation.text)):
@@ -173,7 +173,7 @@ def _read_member_list(
 
 
 def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) -> EtcdMemory | None:
-    """Return the memory with the latest member list of the cluster that sent `header`."""
+    """Return the reader state with the latest member list of the cluster that sent `header`."""
     candidates = [
         memory for memory in memories if memory.listed.members and memory.listed.header.cluster_id == header.cluster_id
     ]
@@ -181,13 +181,13 @@ def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) ->
 
 
 def _is_before_start(listed: MemberList, member_id: str) -> bool:
-    """Return whether a list does not have the name of a member yet."""
+    """Return whether a member is listed as not yet started, and therefore has no name."""
     member = listed.find(member_id)
     return member is not None and not member.is_started
 
 
 def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader) -> tuple[EtcdMemory, MemberReport]:
-    """Return the memory and the report for the member that sent `header`. The report of another node is dropped."""
+    """Bind the reader state and report to the member that sent `header`, discarding data from any other member."""
     member = memory.listed.find(header.member_id)
     if member is not None:
         node = member.node_id
@@ -225,7 +225,7 @@ def _read_status(
 
     if response.is_learner and (latest := _with_latest_list((memory, *others), response.header)):
         if latest.listed.find(own_id) is None and memory.member_id != own_id:
-            return memory, report  # the list is from before it was added
+            return memory, report  # the list predates this member
         memory = replace(memory, listed=latest.listed, listed_ns=latest.listed_ns)
     if _is_before_start(memory.listed, own_id):
         return memory, report
@@ -299,7 +299,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             if peer in round_trips:
                 estimates[peer] = next_round_trip(estimates.get(peer), round_trips[peer], observation)
         report = replace(report, round_trips=estimates)
-        # Without Raft messages from a peer, a value can be an old one.
+        # The value may be stale if no Raft messages arrived from the peer.
         received = scrape.by_member(metrics.RECEIVED)
         round_trips = {peer: ms for peer, ms in round_trips.items() if received.get(peer)}
 
@@ -331,7 +331,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
 
 
 def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation) -> MemberReport:
-    """Return the report with the start of the process, and without what an earlier process has reported."""
+    """Update the report's process start time, discarding the previous process's data after a restart."""
     at_ns = observation.received_ns
     old_start = report.started_ns
     started_ns = None if scrape.uptime_s is None else _before(at_ns, 1000 * scrape.uptime_s)
@@ -373,7 +373,7 @@ def _with_contacts(memory: EtcdMemory, scrape: Scrape, since_ns: int, at_ns: int
 
 
 def _expected_contacts(memory: EtcdMemory) -> Mapping[str, Contact]:
-    """Return the contacts between the leader and the others, by name. Followers send each other nothing."""
+    """Return only the leader-follower contacts, by peer name, since followers do not exchange messages."""
     names = memory.listed.names()
     contacts = {}
     for peer_id, contact in memory.contacts.items():

@@ -1,7 +1,7 @@
-"""The responses of etcd, and the names of its members. Pure.
+"""etcd API response types and member name resolution. Performs no I/O.
 
-etcd reports members by number; their names are in the member list. Numbers arrive as strings, and fields that are 0,
-false or empty are missing.
+etcd identifies members by numeric ID; names only appear in the member list. Numbers are encoded as strings, and fields
+that are 0, false or empty are omitted.
 """
 
 import re
@@ -20,15 +20,15 @@ from helios_protocol.json_codec import DECODE_ERRORS
 from helios_protocol.messages import MAX_INT64, MAX_MEMBERS, MAX_TEXT, BoundedInt, Text
 from helios_protocol.timestamps import NS
 
-# The observations of the calls are named after their paths in etcd's JSON API, which has the same form.
+# Observation sources are named after the equivalent paths in etcd's JSON API, which uses the same format.
 STATUS: Final = "POST /v3/maintenance/status"
 MEMBER_LIST: Final = "POST /v3/cluster/member/list"
 METRICS: Final = "GET /metrics"
 DATA_HASH: Final = "POST /v3/maintenance/hashkv"
 CERTIFICATE: Final = "TLS certificate"
-"""This source is no request: a handshake shows until when the certificate is valid, in seconds since the epoch."""
+"""Observation source for a certificate's expiry (in epoch seconds), as read from a TLS handshake."""
 PACE: Final = "Polling pace"
-"""This source is no request: its text is a `ConnectionChange` in which only the slowdown is new."""
+"""Observation source for a poll rate change. The payload is a `ConnectionChange` in which only `slowdown` is new."""
 STATUS_PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 2 * NS
 _ALARM: Final = re.compile(r"(?:memberID:\s*(\d{1,20})\s+)?alarm:\s*(\w{1,100})", re.ASCII)
@@ -41,7 +41,7 @@ T = TypeVar("T")
 
 
 class ResponseHeader(Struct, frozen=True, gc=False):
-    """The header of each response: which member of which cluster sent it."""
+    """Common response header that identifies the responding member and its cluster."""
 
     member_id: Text = "0"
     cluster_id: Text = "0"
@@ -49,10 +49,10 @@ class ResponseHeader(Struct, frozen=True, gc=False):
 
 
 class Member(Struct, frozen=True, gc=False):
-    """A member in the member list. It has no name and no client URL before it has started for the first time.
+    """A member list entry. The name and client URLs are empty until the member first starts.
 
     Attributes:
-        node_id: What this program calls it; "" as etcd sends the list, and set by `MemberList.identified`.
+        node_id: The application's name for the member. Not sent by etcd, but set by `MemberList.identified`.
     """
 
     id: Text = msgspec.field(name="ID", default="0")
@@ -64,38 +64,38 @@ class Member(Struct, frozen=True, gc=False):
 
     @property
     def is_started(self) -> bool:
-        """Whether the member has ever been started. With `--name ""`, it has no name even then."""
+        """Whether the member has ever started. The name alone cannot tell, since it stays empty with `--name ""`."""
         return bool(self.name or self.client_urls)
 
     @property
     def peer_hosts(self) -> frozenset[str]:
-        """Where the other members reach this member. Unlike the hosts of its client URLs, these must be its own."""
+        """The hosts in the member's peer URLs. Unlike client URLs, these always point to the member itself."""
         return frozenset(map(_host_of, self.peer_urls))
 
     @property
     def address(self) -> str:
-        """The member's host and port for the user: where it serves clients, otherwise its peers."""
+        """The member's `host:port` for display, taken from its client URLs or, failing that, its peer URLs."""
         own = self.peer_hosts
         urls = (*sorted(self.client_urls, key=lambda url: _host_of(url) not in own), *self.peer_urls)
         address = next((split_url(url)[1] for url in urls), "")
-        if self.peer_urls and _host_of(urls[0]) in WILDCARD_HOSTS:  # as many containers advertise
+        if self.peer_urls and _host_of(urls[0]) in WILDCARD_HOSTS:  # common in containers
             return f"{split_url(self.peer_urls[0])[1].rpartition(':')[0]}:{address.rpartition(':')[2]}"
         return address
 
 
 class MemberList(Struct, frozen=True, gc=False):
-    """The response to `MEMBER_LIST`. One that `is_partial` is not from etcd, but from `front.list_of_seen`."""
+    """The response to `MEMBER_LIST`. If `is_partial` is set, the list was synthesized by `list_of_seen`."""
 
     header: ResponseHeader = ResponseHeader()
     members: Annotated[tuple[Member, ...], Meta(max_length=MAX_MEMBERS)] = ()
     is_partial: bool = False
 
     def find(self, member_id: str) -> Member | None:
-        """Return the member with this id; None if it is not listed."""
+        """Return the member with this ID, or None if it is not listed."""
         return next((member for member in self.members if member.id == member_id), None)
 
     def names(self) -> Mapping[str, str]:
-        """Return the name of each member by its id; without a unique and safe name, the id as `etcdctl` prints it."""
+        """Map member IDs to names, using the hexadecimal ID for members without a unique and safe name."""
         names = {member.id: member.node_id for member in self.members}
         if all(names.values()):
             return names
@@ -111,9 +111,9 @@ class MemberList(Struct, frozen=True, gc=False):
         return names
 
     def identified(self, before: "MemberList") -> "MemberList":
-        """Return the list with the `node_id` of each member, which stays the same while its name does.
+        """Return a copy with each member's `node_id` set, reusing the one from `before` if its name is unchanged.
 
-        Otherwise, a leader would become another node as soon as a member with the same name is added or removed.
+        This keeps a leader's identity stable when another member with the same name is added or removed.
         """
         old_ids = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
         kept_ids = {member.id: node for member in self.members if (node := old_ids.get((member.id, member.name)))}
@@ -133,7 +133,7 @@ class MemberList(Struct, frozen=True, gc=False):
 
 
 class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):
-    """The response to `STATUS`. `leader` is "0" if the member knows no leader, and `errors` also has the alarms."""
+    """The response to `STATUS`. `leader` is "0" if the member has no leader, and `errors` includes alarms."""
 
     header: ResponseHeader = ResponseHeader()
     leader: Text = "0"
@@ -151,7 +151,7 @@ class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):
 
     @property
     def role(self) -> Role:
-        """The role of the member. etcd does not report candidates, but a voter without a leader starts elections."""
+        """The member's role. etcd does not report candidates, so a voter without a leader is assumed to be one."""
         if self.is_learner:
             return Role.LEARNER
         if self.leader == "0":
@@ -159,7 +159,7 @@ class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):
         return Role.LEADER if self.leader == self.header.member_id else Role.FOLLOWER
 
     def alarms(self, names: Mapping[str, str]) -> Iterator[Alarm]:
-        """Yield the alarms. `names` are those of the members, by id."""
+        """Yield the alarms. `names` maps member IDs to names."""
         for error in self.errors:
             if match := _ALARM.search(error):
                 member_id = match[1] or ""
@@ -167,11 +167,11 @@ class StatusResponse(Struct, frozen=True, gc=False, rename="camel"):
 
 
 class TimedStatus(Struct, frozen=True, gc=False):
-    """What is observed of a request for a status.
+    """The result and timing of a status request.
 
     Attributes:
-        connect_ms: How long a TCP handshake took when that was last measured; 0 if it never was.
-        response: None if the request timed out although the member's metrics respond.
+        connect_ms: The most recently measured TCP handshake time, or 0 if it was never measured.
+        response: The response, or None if the request timed out while metrics requests still succeed.
     """
 
     took_ms: Amount
@@ -188,7 +188,7 @@ class DataHashResult(Struct, frozen=True, gc=False):
 
 
 class DataHashResponse(Struct, frozen=True, gc=False):
-    """The response with the revision that was asked for, which it does not repeat; 0 for the one in its header."""
+    """A hash response plus the requested revision, which etcd does not echo. 0 means the header's revision."""
 
     revision: BoundedInt
     response: DataHashResult
@@ -196,7 +196,7 @@ class DataHashResponse(Struct, frozen=True, gc=False):
 
 
 def parse(kind: type[T], text: str) -> T | None:
-    """Return the response, or None if the text is something else."""
+    """Decode JSON as the given type, or return None if it is invalid."""
     try:
         return msgspec.json.decode(text, type=kind)
     except DECODE_ERRORS:
@@ -208,12 +208,12 @@ class _Sent(Struct, frozen=True, gc=False):
 
 
 def sender_of(text: str) -> str:
-    """Return the id of the member that sent a response; "" if it names none."""
+    """Return the ID of the member that sent a response, or "" if it has none."""
     return (parse(_Sent, text) or _Sent()).header.member_id.lstrip("0")
 
 
 def split_url(url: str) -> tuple[str, str]:
-    """Return the scheme of a member's URL, and its `host:port`; both are "" if it is not a URL.
+    """Split a member's URL into its scheme and `host:port`. Both are "" if it is not a URL.
 
     `urlsplit` rejects URLs that etcd accepts, such as `http://[127.0.0.1]:2379`.
     """
@@ -226,10 +226,10 @@ def _host_of(url: str) -> str:
 
 
 def is_count(text: str) -> bool:
-    """Return whether the text is a whole number from 0 that fits into 64 bits."""
+    """Return whether the text is a non-negative integer that fits in an int64."""
     return _COUNT.fullmatch(text) is not None and int(text) <= MAX_INT64
 
 
 def hexadecimal(member_id: str) -> str:
-    """Return an id as `etcdctl` and the metrics print it."""
+    """Convert a decimal ID to the hexadecimal form used by `etcdctl` and in metrics."""
     return f"{int(member_id):x}" if member_id.isdecimal() and len(member_id) <= 20 else member_id

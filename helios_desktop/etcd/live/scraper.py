@@ -1,4 +1,4 @@
-"""Finds the port on which an etcd member serves its metrics, and reads them."""
+"""Discover an etcd member's metrics port and scrape it."""
 
 import asyncio
 import logging
@@ -20,22 +20,22 @@ from helios_system.timeouts import patient_timeout
 
 METRICS_TIMEOUT_S: Final = 3.0
 MAX_METRICS_BYTES: Final = 2 * 1024 * 1024
-"""The limit applies before and after inflating. The metrics usually have 160 kB, and 11 kB if they are compressed."""
+"""Maximum response size, both before and after decompression. A typical response is 160 kB, or 11 kB compressed."""
 _TIMED_OUT: Final = Failure(Cause.TIMEOUT, "no metrics in time")
 _TOO_BIG: Final = Failure(Cause.MESSAGE_TOO_BIG, f"/metrics: more than {size_text(MAX_METRICS_BYTES)}")
 _MAX_PARTS: Final = 4_096
-"""This is the limit per response. Go's chunks have 2 kB or more, and each takes the same time, whatever its size."""
+"""Maximum chunks per response, since each has a fixed processing cost. Go sends chunks of at least 2 kB."""
 _GZIP: Final = 16 + zlib.MAX_WBITS
 
 _log = logging.getLogger(__name__)
 
 
 class MetricsResponse(NamedTuple):
-    """The metrics of a member.
+    """A member's parsed `/metrics` response.
 
     Attributes:
-        took_s: How long the request took.
-        time_s: The member's clock, in whole seconds since the epoch; None if it sent none.
+        took_s: The request duration.
+        time_s: The member's clock in whole seconds since the epoch, or None if it sent no date.
     """
 
     metrics: Metrics
@@ -44,16 +44,16 @@ class MetricsResponse(NamedTuple):
 
 
 class _Connection(asyncio.Protocol):
-    """HTTP/1.1 on a stream of a connector."""
+    """Minimal HTTP/1.1 client for a stream opened by a `Connector`."""
 
-    # WORKAROUND(aiohttp 3.14): it has no public way to use a stream that it has not opened itself.
-    # Remove this class when there is such a way.
+    # WORKAROUND(aiohttp 3.14): there is no public API for using an externally opened stream.
+    # Remove this class when such an API exists.
 
     def __init__(self) -> None:
         self._http = h11.Connection(h11.CLIENT)
         self._transport: asyncio.Transport | None = None
         self._has_data = asyncio.Event()
-        self._bytes = 0  # since the last request, also those that are no body, or were not requested
+        self._bytes = 0  # received since the last request, including headers and unsolicited data
 
     @property
     def is_idle(self) -> bool:
@@ -81,7 +81,10 @@ class _Connection(asyncio.Protocol):
             self.connection_lost(None)
 
     async def get(self, port: int) -> tuple[dict[str, str], bytes]:
-        """Return the headers and the inflated body. Raises `CallError`, OSError, and the errors of h11 and zlib."""
+        """Request `/metrics`, and return the headers and decompressed body.
+
+        Raises `CallError`, `OSError`, or an h11 or zlib error on failure.
+        """
         if self._transport is None:
             raise ConnectionResetError
 
@@ -103,11 +106,11 @@ class _Connection(asyncio.Protocol):
                 if len(body) > MAX_METRICS_BYTES:
                     break
             elif isinstance(event, h11.EndOfMessage):
-                with suppress(h11.LocalProtocolError):  # the server closes the connection
+                with suppress(h11.LocalProtocolError):  # raised if the server is closing the connection
                     self._http.start_next_cycle()
                 return headers, _inflated(bytes(body), headers.get("Content-Encoding"))
             else:
-                raise ConnectionError  # such as an interim response, which was not asked for
+                raise ConnectionError  # for example, an unexpected 1xx response
         raise CallError(_TOO_BIG)
 
 
@@ -119,10 +122,10 @@ def _inflated(body: bytes, encoding: str | None) -> bytes:
 
 
 class Scraper:
-    """Reads the metrics of one member. Create it on a running event loop, and `close` it.
+    """Metrics scraper for one member. Create it on a running event loop, and call `close` when done.
 
     Attributes:
-        port: Where the metrics were found; None before that.
+        port: The address that serves the metrics, or None until it is discovered.
     """
 
     def __init__(self, connector: Connector) -> None:
@@ -136,14 +139,14 @@ class Scraper:
         self._connection.close()
 
     async def read(self, member_id: str) -> MetricsResponse:
-        """Return the metrics from the port that had them last, or else from the first that has them.
+        """Scrape the member's metrics, trying each candidate port if the right one is not yet known.
 
         Args:
-            member_id: The member's hexadecimal id; "" if it is unknown. A port can belong to another member, or to
-                another program.
+            member_id: The member's hexadecimal ID, or "" if unknown. Used to skip ports that belong to another member
+                or service.
 
         Raises:
-            CallError: The request to the known port failed, or no port has the metrics.
+            CallError: The request to the known port failed, or no port serves the metrics.
         """
         if self.port is not None:
             return await self._request(self.port, member_id)

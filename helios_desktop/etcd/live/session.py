@@ -1,7 +1,10 @@
-"""Watches one etcd member: reads its status every second, its metrics every 2 s, and the member list if it may differ.
+"""Session that polls one etcd member for its status, metrics and member list.
 
-Status and metrics are read independently, because each can hang while the other responds. If neither does, a TCP
-handshake shows whether the machine is there. `SessionOptions.poll_rate` multiplies both periods.
+The status is polled every second and the metrics every 2 s, both scaled by `SessionOptions.poll_rate`. The member list
+is only fetched when it may have changed.
+
+Status and metrics are polled independently, because either can hang while the other responds. If both hang, a TCP
+handshake shows whether the host is still up.
 """
 
 import asyncio
@@ -58,17 +61,17 @@ from helios_system.tasks import run_until_first_end
 from helios_system.timeouts import patient_timeout, wait_at_most
 
 METRICS_OFFSET_NS: Final = NS // 20
-"""The metrics are read after the status, which would otherwise wait for them."""
+"""Delay between the status poll and the metrics scrape, so that the scrape does not hold up the status."""
 PROBE_AFTER_S: Final = 1.0
-"""If a status takes longer, a handshake is tried meanwhile."""
+"""Time after which a pending status request triggers a concurrent TCP probe."""
 PROBE_TIMEOUT_S: Final = 1.5
 SLOW_MS: Final = 100.0
-"""If a status takes this much longer than two handshakes, the network is measured again."""
+"""Status latency, in excess of two handshake times, at which the network latency is measured again."""
 MEASURE_PERIOD_NS: Final = 10 * NS
-"""A member with TLS logs each handshake that is not completed."""
+"""Minimum interval between network latency measurements, because etcd logs every incomplete TLS handshake."""
 FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
 MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
-"""If no port has the metrics, the pause until they are searched again doubles up to this. A member logs each try."""
+"""Maximum exponential backoff between searches for the metrics port. The member logs every attempt."""
 _TEMPORARY_CAUSES: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED})
 _MAY_BE_TUNNEL: Final = frozenset({Cause.REFUSED, Cause.UNREACHABLE, Cause.NO_RESPONSE})
 _MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
@@ -86,51 +89,51 @@ class _Link:
         self.finder = MemberFinder(endpoint, self.connector, may_try)
 
     async def aclose(self) -> None:
-        # A session that was stopped can also be cancelled meanwhile. Then the rest must be closed, too.
+        # Close both clients even if the session is cancelled while shutting down.
         async with contextlib.AsyncExitStack() as stack:
             for part in (self.scraper, self.client):
                 stack.push_async_callback(part.close)
 
 
 class EtcdSession:
-    """Watches one member. All methods must be called on the event loop of `run`."""
+    """Polling session for one etcd member. All methods must be called on the event loop of `run`."""
 
     def __init__(self, endpoint: Endpoint, options: SessionOptions) -> None:
-        """Prepare a session; `run` connects."""
+        """Initialize the session. Call `run` to connect."""
         self._name = options.name
         self._endpoint = endpoint
         self._on_observation = options.on_observation
         self._options = options
         self._earlier = options.earlier
-        """The member that had this address before; None once the server has proved to be of the same cluster."""
+        """The member previously at this address, or None once the server is confirmed to be in the same cluster."""
 
         self._now_ns = options.now_ns
         self._poll_rate = options.poll_rate
         self._slowdown = options.poll_rate.promised
-        """The slowdown that was last announced to the fold."""
+        """The polling slowdown last announced to the reducer."""
 
         self._epoch = options.epoch
         self._phase = Phase.IDLE
         self._cause = Cause.NONE
         self._has_worked = False
         self._has_status = False
-        """Whether the last request for a status got a response."""
+        """Whether the last status request got a response."""
         self._tool: ToolAccess | None = None
 
         self._member_id = member_behind(endpoint.address)
-        """The ID of the member that responded last, "" before that."""
+        """The ID of the last member to respond, or "" before the first response."""
         self._is_behind_front = bool(self._member_id)
         self._members = MemberList()
         self._members_text: str | None = None
         self._listed_at: StatusResponse | None = None
-        """The status before `_members` was read; None if the list can change without an entry in the log."""
+        """The last status before `_members` was fetched, or None if the list can change without a log entry."""
         self._unlisted_polls = 0
 
         self._metrics: Metrics | None = None
         self._metrics_ns = 0
-        """When `_metrics` arrived."""
+        """Arrival time of `_metrics`."""
         self._responded_ns = 0
-        """When a request for metrics last got a response, even if it was not observed."""
+        """Time of the last metrics response, even if it was not emitted as an observation."""
         self._next_metrics_ns = 0
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
 
@@ -140,7 +143,10 @@ class EtcdSession:
         self._link: _Link | None = None
 
         self._is_settled = asyncio.Event()
-        """Set after each status but the first of a connection: other servers that the user named may be members."""
+        """Trigger for member discovery.
+
+        Set after every status except a connection's first, since other configured servers may turn out to be members.
+        """
         self._is_stopping = False
         self._was_closed = asyncio.Event()
         self._wake_up = asyncio.Event()
@@ -165,19 +171,19 @@ class EtcdSession:
                     self._link = None
 
     async def _until_closed(self) -> None:
-        """Return when the user disconnects, so that the connections are closed."""
+        """Wait until the user disconnects, so that `run` closes the connections."""
         await self._was_closed.wait()
         self._was_closed.clear()
 
     # Requests from the monitor
 
     async def read_position(self) -> DataPosition:
-        """Return how far the member's data is. Raises `CallError`."""
+        """Fetch the member's revision, commit index and applied index. Raises `CallError` on failure."""
         status = _parsed_status(await self._live_client().read(Call.STATUS))
         return DataPosition(int(status.header.revision), int(status.raft_index), int(status.raft_applied_index))
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
-        """Observe the result of `hash_data`. Raises `CallError`."""
+        """Fetch the member's data hash and emit it as an observation. Raises `CallError` on failure."""
         self._observe(DATA_HASH, await hash_data(self._live_client(), revision, comparison))
 
     def _live_client(self) -> EtcdClient:
@@ -188,13 +194,13 @@ class EtcdSession:
         return self._link.client
 
     def reconnect_now(self) -> None:
-        """Poll now, also after a rejection."""
+        """Reconnect immediately unless already connected, even after a rejection."""
         if self._phase is not Phase.LIVE and not self._is_stopping:
             self._announce(Phase.CONNECTING, Failure(Cause.ASKED))
             self._wake_up.set()
 
     def skip_backoff(self) -> None:
-        """Poll now."""
+        """Poll immediately instead of waiting for the next interval."""
         self._wake_up.set()
 
     def disconnect(self) -> None:
@@ -216,9 +222,10 @@ class EtcdSession:
         return self._phase not in (Phase.CLOSED, Phase.REJECTED)
 
     def _schedule_poll(self, period_ns: int, offset_ns: int = 0) -> float:
-        """Return the seconds until the next poll, and announce a new pace first, so that the poll is not overdue.
+        """Return the number of seconds until the next poll.
 
-        All members are polled at the same time, so that their indices can be compared.
+        Any poll rate change is announced first, so that the poll is not considered overdue. All members are polled at
+        the same time, so that their indices are comparable.
         """
         if self._slowdown != self._poll_rate.promised:
             self._slowdown = self._poll_rate.promised
@@ -242,7 +249,7 @@ class EtcdSession:
     def _ms_since(self, since_ns: int) -> float:
         return round((self._now_ns() - since_ns) / 1e6, 1)
 
-    # The status
+    # Status
 
     async def _poll_statuses(self, link: _Link) -> None:
         while not self._is_stopping:
@@ -271,7 +278,7 @@ class EtcdSession:
 
         is_first = self._phase is not Phase.LIVE
         if is_first:
-            # Each connection begins with the member list, which has the names.
+            # Fetch the member list first on each connection, because it provides the names.
             since_ns = self._now_ns()
             members = await self._read_first_members(link, status)
             if not self._is_polling:
@@ -300,7 +307,10 @@ class EtcdSession:
             self._observe(CERTIFICATE, await self._certificate.read_if_due(link.connector))
 
     async def _confirm_earlier_member(self, link: _Link) -> None:
-        """Raise `CallError` unless the metrics name the member that had this address. Only metrics need no login."""
+        """Verify that the same member is still at this address, and raise `CallError` if not.
+
+        This uses the metrics, which are the only data available without a login.
+        """
         if self._earlier is None:
             return
 
@@ -313,7 +323,7 @@ class EtcdSession:
             await scraper.close()
 
     async def _call(self, link: _Link, call: Call, timeout_s: float = STATUS_TIMEOUT_S) -> tuple[str, float]:
-        """Return the member's response, and how many milliseconds it took. Raises `CallError`."""
+        """Make a call, and return the response and its latency in milliseconds. Raises `CallError` on failure."""
         if self._is_behind_front:
             text, took_s = await read_from(link.client, call, self._member_id)
             return text, 1000 * took_s
@@ -322,7 +332,7 @@ class EtcdSession:
         return text, self._ms_since(since_ns)
 
     async def _read_status(self, link: _Link) -> tuple[str | None, float]:
-        """Return a status as `_call` does; None if it timed out although the metrics respond."""
+        """Fetch the status and its latency in ms. The status is None if it timed out while metrics still work."""
         since_ns = self._now_ns()
         reading = asyncio.create_task(self._call(link, Call.STATUS))
         connect_failure: Failure | None = None
@@ -341,7 +351,7 @@ class EtcdSession:
             return await reading
         except CallError as error:
             if error.failure.cause is Cause.UNREACHABLE and self._phase is Phase.LIVE:
-                # The member closed the connection. A new one shows whether it still runs.
+                # The member closed the connection. Reconnect to see whether it is still running.
                 return await self._call(link, Call.STATUS)
             if error.failure.cause is not Cause.TIMEOUT:
                 raise
@@ -350,7 +360,7 @@ class EtcdSession:
             connect_failure = connect_failure or await self._probe(link)
             raise CallError(connect_failure or error.failure) from None
         finally:
-            if reading.cancel():  # if this task was cancelled itself
+            if reading.cancel():  # still pending if this task was cancelled
                 await asyncio.gather(reading, return_exceptions=True)
 
     @property
@@ -358,7 +368,7 @@ class EtcdSession:
         return self._now_ns() - self._responded_ns < METRICS_PERIOD_NS * self._slowdown + NS // 2
 
     async def _probe(self, link: _Link) -> Failure | None:
-        """Measure a handshake. Return what it means if the member does not respond; None if that is unknown."""
+        """Measure a TCP handshake, and return the failure to report if the status times out (None if unknown)."""
         self._measured_ns = self._now_ns()
         try:
             took_s = await link.connector.measure_connect(PROBE_TIMEOUT_S)
@@ -370,7 +380,7 @@ class EtcdSession:
         self._connect_ms = round(1000 * took_s, 1)
         return Failure(Cause.NO_RESPONSE, f"{self._endpoint.address.name}: no response in time")
 
-    # The metrics
+    # Metrics
 
     async def _poll_metrics(self, link: _Link) -> None:
         while True:
@@ -411,10 +421,10 @@ class EtcdSession:
             self._metrics_ns = self._responded_ns
             self._observe(METRICS, msgspec.json.encode(scrape).decode())
 
-    # The member list
+    # Member list
 
     async def _read_first_members(self, link: _Link, status: StatusResponse | None) -> str:
-        """Return the member list at the beginning of a connection, and find out whether the address is a front."""
+        """Fetch the member list for a new connection, and detect whether the address is a load balancer."""
         self._members_text = None
         self._next_metrics_ns = 0
         self._certificate.make_due()
@@ -450,19 +460,19 @@ class EtcdSession:
         self._listed_at = status
         self._unlisted_polls = 0
         if status is not None and not sender_of(text):
-            # The list of the members seen so far changes without an entry in the log. Only the first session has it.
+            # A synthesized list can change without a log entry. Only the initial session maintains it.
             self._listed_at = None
             text = "" if member_behind(self._endpoint.address) else list_of_seen(status, link.finder.seen)
         self._members = parse(MemberList, text) or MemberList()
 
-        # The header has the term, which changes; only the members matter.
+        # Compare only the members, since the header changes with the term.
         members = text.partition('"members"')[2]
         is_new = members != self._members_text
         self._members_text = members
         return text if is_new else ""
 
     async def _find_members(self, link: _Link) -> None:
-        """Pass on the addresses of the members. Return when the session should move to the member's own address."""
+        """Report discovered member addresses. Return when the session should switch to its member's direct address."""
         while True:
             await self._is_settled.wait()
             self._is_settled.clear()
@@ -487,14 +497,14 @@ class EtcdSession:
 
     def _on_failure(self, failure: Failure) -> None:
         if not self._is_polling:
-            return  # it was disconnected while the request was running
+            return  # disconnected while the request was in flight
 
         member = self._members.find(self._member_id)
         may_be_tunnel = failure.cause in _MAY_BE_TUNNEL and not self._is_behind_front
         if may_be_tunnel and member is not None and is_forwarded(self._endpoint.address, member):
             failure = replace(failure, diagnosis=Diagnosis.FORWARDED_PORT)
 
-        # If the address has worked, it is not wrong: one odd response must not end the polling.
+        # An address that has worked before is correct, so one unexpected response must not stop the polling.
         is_odd = failure.cause is Cause.NOT_FOUND and self._has_worked
         is_final = needs_user(failure.cause, has_worked=self._has_worked) and not is_odd
         self._announce(Phase.REJECTED if is_final else Phase.BACKOFF, failure)
@@ -515,7 +525,7 @@ class EtcdSession:
         )
 
     def _announce(self, phase: Phase, failure: Failure = Failure(Cause.NONE)) -> None:  # noqa: B008 - it is immutable
-        """Report a change of the connection. Repeated failures with the same cause are reported once."""
+        """Report a connection phase change. Repeated failures with the same cause are reported once."""
         if (phase, failure.cause) == (self._phase, self._cause):
             return
         self._phase = phase

@@ -1,5 +1,5 @@
-"""The rules that read what only etcd reports, in the same folders per subject as those of the core.
+"""Diagnostic rules that need etcd-specific data, grouped by subject like the core rules.
 
-A file with the name of a rule of the core extends that rule, and takes its place in `RULES`. Its condition is
-evaluated only for etcd.
+A module with the same name as a core rule extends that rule and replaces it in `RULES`. Its condition is only evaluated
+for etcd clusters.
 """

@@ -1,4 +1,4 @@
-"""What the rules that read the metrics of members have in common."""
+"""Shared helpers for rules based on etcd metrics."""
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
@@ -9,20 +9,20 @@ from helios_desktop.core.model.member_report import Alarm, Measurement, MemberRe
 from helios_protocol.timestamps import NS
 
 STANDS_NS: Final = 7 * NS // 2
-"""We chose two intervals between measurements, which can be a little short."""
+"""Minimum duration of a stall. Chosen as two scrape intervals, with a margin for jitter."""
 PROMPT_MS: Final = 1_000
-"""We chose this because a process that responds later may have been paused, which explains whatever it did not do."""
+"""Response delay beyond which a process may have been paused, which would explain any inactivity."""
 NEARLY_FULL: Final = 0.8
-"""A database is nearly full from this share of its quota. We chose it to warn before etcd's mixin does at 95 %."""
+"""Fraction of the quota at which a database is nearly full. Chosen to warn before etcd's mixin does at 95%."""
 
 
 def measured_members(facts: RuleContext) -> Iterable[tuple[str, MemberReport]]:
-    """Return the members whose metrics are current, whether their status is or not."""
+    """Return (name, report) for each member with current metrics, even if its status is stale."""
     return facts.evidence.measured.items()
 
 
 def streak(report: MemberReport, holds: Callable[[Measurement], object]) -> list[Measurement]:
-    """Return the last measurements that have counts and all meet a condition, oldest first."""
+    """Return the trailing run of measurements that have counter data and satisfy `holds`, oldest first."""
     return list(
         takewhile(
             lambda measurement: measurement.since_ns is not None and holds(measurement), reversed(report.measurements)
@@ -31,18 +31,18 @@ def streak(report: MemberReport, holds: Callable[[Measurement], object]) -> list
 
 
 def start_ns(measurements: Sequence[Measurement]) -> int:
-    """Return when the time began that these successive measurements cover. `measurements` must not be empty."""
+    """Return the start of the period covered by a non-empty sequence of consecutive measurements."""
     return measurements[0].since_ns or measurements[0].at_ns
 
 
 def covers(facts: RuleContext, measurements: Sequence[Measurement]) -> bool:
-    """Return whether these successive measurements cover at least two of the usual intervals."""
+    """Return whether consecutive measurements span at least two scrape intervals."""
     return bool(measurements) and measurements[-1].at_ns - start_ns(measurements) >= facts.evidence.paced(STANDS_NS)
 
 
 def standstill(facts: RuleContext, report: MemberReport) -> list[Measurement]:
-    """Return the last measurements in which a member responded, but neither synced its log nor sent Raft messages."""
-    is_alone = len(facts.members) == 1  # then it never sends any, and syncs only for writes
+    """Return the trailing measurements in which a member responded but made no log syncs and sent no Raft messages."""
+    is_alone = len(facts.members) == 1  # a lone member sends no Raft messages, and only syncs on writes
 
     def is_still(measurement: Measurement) -> bool:
         if measurement.syncs or measurement.sent_bytes:
@@ -55,9 +55,10 @@ def standstill(facts: RuleContext, report: MemberReport) -> list[Measurement]:
 
 
 def blocked_sending(facts: RuleContext, node: str, report: MemberReport) -> list[Measurement]:
-    """Return the last measurements in which a member sent nothing, if each peer misses more links than it does.
+    """Return the trailing measurements in which a member's outgoing traffic was blocked.
 
-    Then its connections take no more data. While only its disk hangs, the heartbeats of its links still arrive.
+    This requires that it sent nothing and that every peer is missing more links than it is. If only its disk were hung,
+    its link heartbeats would still arrive.
     """
     missing = [facts.evidence.missing_links(peer) for peer, _report in measured_members(facts) if peer != node]
     if report.measurements[-1].links is None or min(missing, default=0) <= facts.evidence.missing_links(node):
@@ -66,7 +67,10 @@ def blocked_sending(facts: RuleContext, node: str, report: MemberReport) -> list
 
 
 def find_alarm(facts: RuleContext, kind: str) -> Sourced[Alarm] | None:
-    """Return an alarm of this kind. A member that is cut off does not learn that one was raised or disarmed."""
+    """Return an active alarm of the given kind, or None.
+
+    Uses the most up-to-date member, since a partitioned member does not see alarms being raised or disarmed.
+    """
     reports = (
         observer.report
         for node, observer in facts.evidence.valid_observers.items()
@@ -80,7 +84,7 @@ def find_alarm(facts: RuleContext, kind: str) -> Sourced[Alarm] | None:
 
 
 def quota_share(report: MemberReport) -> float | None:
-    """Return which share of its quota a database last used, from 0 to 1 or a little more; None if that is unknown."""
+    """Return the database size as a fraction of its quota (possibly slightly above 1), or None if unknown."""
     last = report.measurements[-1] if report.measurements else None
     return (
         None if last is None or last.size_bytes is None or not last.quota_bytes else last.size_bytes / last.quota_bytes
@@ -88,6 +92,6 @@ def quota_share(report: MemberReport) -> float | None:
 
 
 def per_second(report: MemberReport, count: Callable[[Measurement], int]) -> float | None:
-    """Return a count of the last measurement as a rate; None if it has no counts."""
+    """Convert a counter in the latest measurement to a per-second rate, or return None if it has no counter data."""
     last = report.measurements[-1]
     return None if last.since_ns is None else count(last) * NS / max(NS // 2, last.at_ns - last.since_ns)

@@ -1,4 +1,4 @@
-"""etcd's instructions for changing a cluster. Advice links to them, because its own commands only read."""
+"""Links to etcd's maintenance procedures, used in advice because suggested commands must be read-only."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""Whether something that a member uses keeps rising. A step, a burst and a sawtooth do not."""
+"""Detect steady growth in a member's resource usage, ignoring steps, bursts and sawtooth patterns."""
 
 from collections.abc import Callable, Sequence
 from itertools import pairwise
@@ -6,11 +6,11 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.member_report import Usage
 
-_PARTS: Final = 3  # our choice: the fewest parts that distinguish a steady growth from a single step
+_PARTS: Final = 3  # the fewest parts that distinguish steady growth from a single step
 
 
 class SteadyGrowth(NamedTuple):
-    """A steady growth from one sample to another. `per_ns` is its lowest rate."""
+    """A period of steady growth between two samples. `per_ns` is the lowest growth rate within it."""
 
     first: Usage
     last: Usage
@@ -18,9 +18,9 @@ class SteadyGrowth(NamedTuple):
 
 
 def steady_growth(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> SteadyGrowth | None:
-    """Return the growth in the last `span_ns`, if the lowest and the highest value rose from each third to the next.
+    """Return the growth over the last `span_ns`, or None if it is not steady or the samples do not cover that time.
 
-    Returns None if the values did not grow, or if not all of that time is known.
+    Growth is steady if both the minimum and the maximum increase from each third of the period to the next.
     """
     if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
         return None

@@ -1,1 +1,1 @@
-"""The gRPC calls to one etcd member. `calls.py` lists all that this program can make."""
+"""Minimal gRPC client for etcd. `calls.py` lists every call that the application can make."""

@@ -1,9 +1,9 @@
-"""All calls that this program can make to etcd, and their messages. Pure.
+"""Allowlist of etcd gRPC methods, and their protobuf message types.
 
-A client certificate often grants full access, in a Kubernetes cluster to every secret. So the list is closed: none of
-these calls reads a key or changes anything, and only a login is written to the Raft log.
+A client certificate often grants full access, which in Kubernetes includes every secret. The list is therefore fixed:
+none of these calls reads a key or modifies data, and only a login is written to the Raft log.
 
-The names and numbers of the fields are those of `api/etcdserverpb/rpc.proto` in etcd 3.4 to 3.6.
+Field names and numbers match `api/etcdserverpb/rpc.proto` in etcd 3.4 to 3.6.
 """
 
 from collections.abc import Mapping
@@ -20,17 +20,17 @@ class Call(Enum):
 
     STATUS = "/etcdserverpb.Maintenance/Status"
     MEMBER_LIST = "/etcdserverpb.Cluster/MemberList"  # not linearizable, so it works without a quorum
-    DATA_HASH = "/etcdserverpb.Maintenance/HashKV"  # only if the user asks, since it reads the whole database
+    DATA_HASH = "/etcdserverpb.Maintenance/HashKV"  # only on request, since it reads the whole database
     LOGIN = "/etcdserverpb.Auth/Authenticate"
 
     @property
     def request(self) -> type[Any]:
-        """The type of the call's request."""
+        """The request message class."""
         return _TYPES[self.value.rpartition("/")[2] + "Request"]
 
     @property
     def response(self) -> type[Message]:
-        """The type of the call's response."""
+        """The response message class."""
         return _TYPES[self.value.rpartition("/")[2] + "Response"]
 
 

@@ -1,4 +1,4 @@
-"""One gRPC connection to an etcd member. It adds to grpclib a size limit, and the cause of its end."""
+"""gRPC channel to an etcd member that extends grpclib with response size limits and disconnect diagnosis."""
 
 import asyncio
 from typing import Final
@@ -18,11 +18,11 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.proxy_detection import find_http_1_proxy
 
 MAX_RESPONSE_BYTES: Final = 256 * 1024
-"""This much can arrive from one call to the next. A status has 100 bytes, and a member list 100 per member."""
+"""Maximum bytes received between two calls. A status is about 100 bytes, and a member list 100 per member."""
 MAX_OVERHEAD_BYTES: Final = 8 * 1024
-"""This limits headers and control frames, which are far slower to decode than data. A response has about 400."""
+"""Maximum bytes of headers and control frames, which decode far more slowly than data. A response has about 400."""
 _FRAME_OVERHEAD_BYTES: Final = 64
-"""This is counted for each frame, because an empty frame takes as long as this many bytes of headers."""
+"""Overhead charged per frame. Decoding an empty frame takes as long as decoding this many header bytes."""
 _MAX_LATE_CALLS: Final = 8
 _FRAME_HEADER_BYTES: Final = 9
 _DATA_FRAME: Final = 0
@@ -36,10 +36,10 @@ _FLOODED: Final = Failure(Cause.SERVER_ERROR, "the response has too many HTTP/2 
 
 
 class _Frames:
-    """Follows the HTTP/2 frames of a server, to limit them before they are decoded (RFC 9113 §4.1).
+    """Limiter that checks incoming HTTP/2 frames before they are decoded (RFC 9113 §4.1).
 
     Attributes:
-        waiting: How many calls were made since the last response. A member that was frozen responds to all at once.
+        waiting: The number of calls made since the last response. A frozen member answers them all when it resumes.
     """
 
     def __init__(self) -> None:
@@ -49,7 +49,7 @@ class _Frames:
         self._overhead = 0
         self._header = b""
         self._unread = 0
-        """How much of the last frame has not arrived yet."""
+        """Number of bytes of the current frame that have not arrived yet."""
 
     def begin_call(self) -> None:
         self.waiting += 1
@@ -57,7 +57,7 @@ class _Frames:
         self._overhead = 0
 
     def count(self, data: bytes) -> Failure | None:
-        """Count what has arrived. Return why it must not be decoded; None if it can be."""
+        """Account for received data. Return a `Failure` if it must be rejected, or None if it is safe to decode."""
         self._received += len(data)
         if self._received > MAX_RESPONSE_BYTES:
             return _TOO_LARGE
@@ -67,7 +67,7 @@ class _Frames:
         while offset + _FRAME_HEADER_BYTES <= len(data):
             length = int.from_bytes(data[offset : offset + 3])
             frame_type = data[offset + 3]
-            if not self._has_begun and frame_type != _SETTINGS_FRAME:  # the first frame of every server (§3.4)
+            if not self._has_begun and frame_type != _SETTINGS_FRAME:  # a server must send SETTINGS first (§3.4)
                 return _NOT_GRPC
             self._has_begun = True
             self._overhead += _FRAME_OVERHEAD_BYTES + (0 if frame_type == _DATA_FRAME else length)
@@ -81,11 +81,11 @@ class _Frames:
 
 
 class _Protocol(H2Protocol):
-    """HTTP/2 with a server that may be hostile.
+    """HTTP/2 protocol hardened against untrusted servers.
 
     Attributes:
-        error: What the transport has reported at its end.
-        failure: Why this side has ended the connection.
+        error: The exception that the transport reported when the connection was lost.
+        failure: The reason the client aborted the connection.
     """
 
     def __init__(self, config: Configuration, h2_config: H2Configuration) -> None:
@@ -97,7 +97,7 @@ class _Protocol(H2Protocol):
         self._transport: asyncio.Transport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = transport  # type: ignore[assignment]  # uvloop's transports are no subclasses
+        self._transport = transport  # type: ignore[assignment]  # uvloop's transports are not subclasses
         super().connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
@@ -108,7 +108,7 @@ class _Protocol(H2Protocol):
             return
         try:
             super().data_received(data)
-        except Exception:  # noqa: BLE001 - grpclib trusts the server, and raises anything
+        except Exception:  # noqa: BLE001 - grpclib trusts the server and may raise anything
             self.abort(_INVALID)
 
     def connection_lost(self, exc: BaseException | None) -> None:
@@ -120,32 +120,32 @@ class _Protocol(H2Protocol):
         return self._transport is None or self._transport.is_closing()
 
     def abort(self, failure: Failure | None = None) -> None:
-        """End the connection at once. Closing it would wait for the server."""
+        """Abort the connection immediately. A graceful close would wait for the server."""
         self.failure = self.failure or failure
-        # WORKAROUND(Python 3.11.2): it fails to abort a TLS transport that was closed twice.
-        # Remove the check of `is_closing` when all supported versions can do that.
+        # WORKAROUND(Python 3.11.2): aborting a TLS transport that was closed twice fails.
+        # Remove the `is_closing` check when all supported versions handle this.
         if self._transport is not None and not self._transport.is_closing():
             self._transport.abort()
 
 
 class GrpcChannel(Channel):
-    """A gRPC connection that is opened once, and is not opened again after it was lost. `close` it in any case."""
+    """A gRPC channel that connects once and never reconnects. Always call `close`, even after a failure."""
 
-    # WORKAROUND(grpclib 0.4.9): it has no public way to use a stream that it has not opened itself, so this class
-    # uses the private names of `Channel`. Remove them when there is such a way.
+    # WORKAROUND(grpclib 0.4.9): there is no public API for using an externally opened stream, so this class relies on
+    # private members of `Channel`. Remove them when such an API exists.
 
     _connector: Connector
     _stream: PortConnection
 
     def __init__(self, authority: str, *, is_encrypted: bool) -> None:
-        """Prepare a connection. `authority` is the `host:port` by which a proxy can route the calls."""
+        """Initialize the channel. `authority` is the `host:port` that proxies use to route calls."""
         super().__init__()
         self._authority = authority
         self._scheme = "https" if is_encrypted else "http"
         self._h2 = _Protocol(self._config, self._h2_config)
 
     async def open(self, connector: Connector) -> None:
-        """Connect. Raises `CallError`."""
+        """Connect to the member. Raises `CallError` on failure."""
         self._connector = connector
         self._stream = await connector.open_api(self._h2)
 
@@ -156,11 +156,11 @@ class GrpcChannel(Channel):
 
     @property
     def is_lost(self) -> bool:
-        """Whether the channel has ended, or was never opened."""
+        """Whether the channel is closed or was never opened."""
         return self._h2.is_lost
 
     async def call(self, call: Call, request: Message, token: str) -> Message:
-        """Return the response. Raises `GRPCError` if the member refuses the call, otherwise `CallError`."""
+        """Make a unary call. Raises `GRPCError` if the member rejects it, or `CallError` on any other failure."""
         if (token or call is Call.LOGIN) and not self._stream.may_carry_secrets:
             raise CallError(Failure(Cause.PLAIN_TEXT, self._authority))
         self._h2.frames.begin_call()
@@ -170,7 +170,7 @@ class GrpcChannel(Channel):
         except GRPCError:
             self._h2.frames.waiting = 0
             raise
-        except Exception as error:  # noqa: BLE001 - grpclib trusts the server, and raises anything
+        except Exception as error:  # noqa: BLE001 - grpclib trusts the server and may raise anything
             self._h2.abort(None if self.is_lost or isinstance(error, StreamTerminatedError) else _INVALID)
         else:
             self._h2.frames.waiting = 0
@@ -178,12 +178,12 @@ class GrpcChannel(Channel):
         raise CallError(await self.explain())
 
     async def explain(self) -> Failure:
-        """Return why the connection was lost."""
+        """Diagnose why the connection was lost."""
         if self._h2.failure is _NOT_GRPC:
             return await find_http_1_proxy(self._connector, self._authority) or _NOT_GRPC
         return self._h2.failure or await self._stream.explain(self._h2.error)
 
     def close(self) -> None:
-        """End the connection at once."""
+        """Close the connection immediately."""
         self._h2.abort()
         super().close()

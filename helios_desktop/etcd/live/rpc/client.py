@@ -1,4 +1,4 @@
-"""Makes the calls of `calls.py` to one etcd member, and logs in if the member requires that."""
+"""gRPC client for a single etcd member, with automatic login."""
 
 import asyncio
 import re
@@ -26,25 +26,25 @@ from helios_system.timeouts import patient_timeout
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
-"""This is longer than etcd's own limit of 7 s, after which etcd says that there is no quorum."""
+"""Login timeout. Longer than etcd's own 7 s timeout, after which etcd reports that there is no quorum."""
 LOGIN_PAUSE_S: Final = 60.0
 MAX_LISTED: Final = 10 * MAX_MEMBERS
-"""This is the maximum number of URLs in a member list, or of errors in a status."""
+"""Maximum number of URLs in a member list, or errors in a status."""
 _TOKEN: Final = re.compile("[!-~]{1,4096}")
-"""This matches a token that can be sent in a header."""
-# Only the text identifies an error: some have the code UNKNOWN.
+"""Pattern for tokens that are safe to send in a header."""
+# Errors must be identified by their message, because some have the status code UNKNOWN.
 _NEEDS_LOGIN: Final = re.compile("user name is empty|invalid auth token|revision of auth store is old")
 _NO_ROLE: Final = "permission denied"
 _WRONG_PASSWORD: Final = "authentication failed"  # noqa: S105 - an error message
 
 
 class EtcdClient:
-    """Makes calls to one member. Create it on a running event loop, and `close` it.
+    """gRPC client for one member. Create it on a running event loop, and call `close` when done.
 
-    Its connection stays open, since a TLS handshake costs the member more than all calls of a second.
+    The connection is reused, since a TLS handshake costs the member more than a second's worth of calls.
 
     Attributes:
-        before_login: Awaited before the password is sent, and prevents that by raising `CallError`.
+        before_login: A hook that is awaited before sending the password. It can raise `CallError` to prevent the login.
     """
 
     def __init__(self, endpoint: Endpoint, connector: Connector) -> None:
@@ -63,19 +63,19 @@ class EtcdClient:
         opening = self._opening
         self._opening = None
         if opening is not None:
-            opening.add_done_callback(_close_opened)  # also if this task is cancelled meanwhile
+            opening.add_done_callback(_close_opened)  # runs even if this task is cancelled
             opening.cancel()
             await asyncio.wait({opening})
 
     def with_own_connection(self) -> "EtcdClient":
-        """Return a client with the same login, for a long call that must outlast a timeout of the others."""
+        """Return a client with the same login but its own connection, so other calls' timeouts cannot abort it."""
         other = EtcdClient(self._endpoint, self._connector)
         other._token = self._token
         other._redactor = self._redactor
         return other
 
     async def read(self, call: Call, timeout_s: float = STATUS_TIMEOUT_S, **fields: Any) -> str:
-        """Return the response in the JSON mapping of protobuf, as etcd's own JSON API has it. Raises `CallError`."""
+        """Make a call and return the response as protobuf JSON, like etcd's JSON API. Raises `CallError` on failure."""
         request = call.request(**fields)
         token = self._token
         try:
@@ -84,7 +84,7 @@ class EtcdClient:
             except GRPCError as error:
                 if not (self._credentials.has_login and _may_login_help(error.message or "", token)):
                     raise
-                # Through a load balancer or proxy, several calls run at once. One login serves all of them.
+                # Calls through a load balancer or proxy run concurrently, and should share a single login.
                 async with self._logging_in:
                     if self._token in {"", token}:
                         await self._log_in()
@@ -98,7 +98,7 @@ class EtcdClient:
     async def _log_in(self) -> None:
         if self.before_login is not None:
             await self.before_login()
-        # Each login is an entry in the Raft log, and without a quorum it fails.
+        # Rate-limit logins: each one adds a Raft log entry, and fails if there is no quorum.
         if time.monotonic() < self._next_login_s:
             raise CallError(Failure(Cause.SERVER_ERROR, "the last login failed; the next attempt is within a minute"))
         self._next_login_s = time.monotonic() + LOGIN_PAUSE_S
@@ -116,7 +116,7 @@ class EtcdClient:
 
         self._token = token
         self._redactor.remember(token)
-        # A member forgets its tokens when it restarts, which can happen at any time.
+        # Allow the next login sooner, because a member may restart and lose its tokens at any time.
         self._next_login_s -= LOGIN_PAUSE_S - LOGIN_TIMEOUT_S
 
     async def _call(self, call: Call, request: Message, timeout_s: float) -> Message:
@@ -131,9 +131,9 @@ class EtcdClient:
             raise CallError(Failure(Cause.TIMEOUT, detail)) from None
 
     async def _connect(self) -> GrpcChannel:
-        """Return the open connection, or a new one. A timeout of the caller does not end the attempt.
+        """Return the open connection, connecting first if necessary.
 
-        Its result then goes to the next call.
+        The attempt continues if the caller is cancelled, and the next call picks up its result.
         """
         opening = self._opening
         if opening is not None and opening.done() and not opening.exception() and opening.result().is_lost:
@@ -144,7 +144,7 @@ class EtcdClient:
         if not opening.done():
             await asyncio.wait({opening})
         if opening.cancelled():
-            raise TimeoutError  # that of another call
+            raise TimeoutError  # another call timed out and closed the connection
         if opening.exception() and self._opening is opening:
             self._opening = None
         return opening.result()
@@ -188,7 +188,7 @@ def _close_opened(opening: "asyncio.Task[GrpcChannel]") -> None:
 
 
 def _check_lengths(response: Message) -> None:
-    """Raise `CallError` if a list is too long. An item can have two bytes, and converting it takes far longer."""
+    """Raise `CallError` if a repeated field is too long. Items can be as small as two bytes but are slow to convert."""
     members = getattr(response, "members", ())
     errors = getattr(response, "errors", ())
     if len(members) > MAX_MEMBERS:

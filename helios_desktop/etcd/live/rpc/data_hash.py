@@ -1,4 +1,4 @@
-"""Asks a member for the hash of its data, with which members are compared."""
+"""Request a member's data hash (HashKV), which is used to check consistency between members."""
 
 from typing import Final
 
@@ -11,9 +11,10 @@ DATA_HASH_TIMEOUT_S: Final = 600.0
 
 
 async def hash_data(shared: EtcdClient, revision: int, comparison: int) -> str:
-    """Return the text of the observation with the hash at a revision, or at the latest one if that has been compacted.
+    """Request the data hash at `revision`, and return it as observation text.
 
-    The member reads its whole database for that, so the call has a connection of its own. Raises `CallError`.
+    Falls back to the latest revision if `revision` has been compacted. Uses a dedicated connection, because the member
+    has to read its whole database. Raises `CallError` on failure.
     """
     client = shared.with_own_connection()
     try:

@@ -1,4 +1,4 @@
-"""Finds out what responds at the address of a member if that is not gRPC."""
+"""Detect an HTTP proxy responding in place of a gRPC endpoint."""
 
 import asyncio
 import re
@@ -24,9 +24,9 @@ class _HttpRequest(Receiver):
 
 
 async def find_http_1_proxy(connector: Connector, authority: str) -> Failure | None:
-    """Send a request without secrets, and return the failure if a proxy responds to it; otherwise None.
+    """Send an unauthenticated HTTP/1.1 probe, and return a `Failure` if a proxy responds, or None otherwise.
 
-    A server without HTTP/2 only rejects a call as malformed. What it wants shows in its response to HTTP/1.1.
+    A server without HTTP/2 simply rejects gRPC calls as malformed. Its HTTP/1.1 response reveals the actual problem.
     """
     request = _HttpRequest()
     with suppress(CallError, TimeoutError):
@@ -47,7 +47,7 @@ async def find_http_1_proxy(connector: Connector, authority: str) -> Failure | N
 
 
 def find_http_2_proxy(error: str) -> Failure | None:
-    """Return the failure if a message of grpclib is about the response of a proxy; otherwise None."""
+    """Return a `Failure` if a grpclib error message indicates a proxy response, or None otherwise."""
     if status := _HTTP_2_STATUS.match(error):
-        return interception(int(status[1]), is_foreign=True)  # gRPC sends even its errors with 200
+        return interception(int(status[1]), is_foreign=True)  # gRPC uses status 200 even for errors
     return interception(200, is_foreign=bool(_HTML.search(error)))

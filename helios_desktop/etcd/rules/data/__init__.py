@@ -1,1 +1,1 @@
-"""Rules about data that was lost, or differs between members."""
+"""Rules about data loss and inconsistency between members."""

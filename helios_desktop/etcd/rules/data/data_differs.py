@@ -1,4 +1,4 @@
-"""Members have different data: by their hashes, by their revisions at the same applied index, or by an alarm."""
+"""Detect inconsistent data from mismatched hashes, different revisions at the same applied index, or an alarm."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -16,7 +16,10 @@ from helios_desktop.etcd.rules.metrics import find_alarm
 from helios_protocol.sorting import sorted_names
 
 _CONFIRMATIONS: Final = 3
-"""This number gave no false alarms in our runs. etcd reads the revision before the indices, so it can be too low."""
+"""Number of revision mismatches required before the rule fires. This gave no false alarms in our tests.
+
+etcd reads the revision before the indices, so a single sample may be too low.
+"""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
@@ -46,7 +49,7 @@ def _by_revisions(facts: RuleContext) -> Finding | None:
     reports = {node: observer.report for node, observer in facts.evidence.valid_observers.items()}
     revisions = {pair for report in reports.values() for pair in _revisions(report)}
     if len(dict(revisions)) == len(revisions):
-        return None  # each position has one revision
+        return None  # all members agree on the revision at each log position
 
     earlier = facts.recent(cause="data_differs")
     confirmations = 1 if earlier and earlier.value else _CONFIRMATIONS
@@ -59,7 +62,7 @@ def _by_revisions(facts: RuleContext) -> Finding | None:
         return None
 
     (node, other), count = next(iter(pairs.items()))
-    # A member is named only if it differs from more members than any other does.
+    # Only name a member if it disagrees with more peers than any other member does.
     differences = Counter(member for pair in pairs for member in pair)
     (suspect, most), (_runner_up, second_most) = differences.most_common(2)
     return Finding(
@@ -73,7 +76,7 @@ def _by_revisions(facts: RuleContext) -> Finding | None:
 
 
 def _missing_revisions(report: MemberReport, other: MemberReport) -> list[int]:
-    """Return by how much a member's revision was lower than the other's, each time that they can be compared."""
+    """Return how far a member's revision was behind the other's at each log position that both reported."""
     theirs: dict[tuple[object, ...], int] = {}
     for position, revision in _revisions(other):
         theirs[position] = max(revision, theirs.get(position, 0))
@@ -81,7 +84,7 @@ def _missing_revisions(report: MemberReport, other: MemberReport) -> list[int]:
 
 
 def _revisions(report: MemberReport) -> Iterator[tuple[tuple[object, ...], int]]:
-    # The two sides of a split brain have different logs, and different leaders.
+    # Include the leader in the position, because the two sides of a split brain have different logs.
     for status in report.statuses:
         if status.revision is not None and status.leader is not None and status.applied_index and not status.unapplied:
             yield (status.leader, status.term, status.applied_index), status.revision

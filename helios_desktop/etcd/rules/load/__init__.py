@@ -1,1 +1,1 @@
-"""Rules about slow requests, and clients that ask for too much."""
+"""Rules about slow requests and excessive client load."""

@@ -1,7 +1,8 @@
-"""Clients read large amounts of data from a member, and that harms it.
+"""Detect large client reads that strain a member.
 
-It has sent at least 100 MB in large responses within 30 s, and its writes are slow; or that was three times its whole
-database, and its memory has doubled or is far above what the database needs. Backups and watch events do not count.
+The member must have sent at least 100 MB in large responses within 30 s. In addition, either its writes are slow, or it
+sent three times its database size and its memory usage has doubled or far exceeds what the database needs. Backups and
+watch events are excluded.
 """
 
 from collections.abc import Iterator, Sequence
@@ -18,18 +19,18 @@ from helios_desktop.etcd.rules.metrics import per_second, start_ns
 from helios_protocol.timestamps import NS
 
 _LARGE_BYTES: Final = 64_000
-"""The average response must be this large. We chose a low limit, since the average includes all small responses."""
-_HEAVY_PER_S: Final = 5 * MB  # our choice, to leave out intervals with ordinary traffic
-_MIN_BYTES: Final = 100 * MB  # our choice: well below the 900 MB that a member sent in our run with large reads
-_MIN_MEMORY: Final = 200 * MB  # our choice: in that run, the memory rose from 190 to 976 MB
-_BACKUP_PART_BYTES: Final = 33_000  # etcd sends a backup in parts of 32 KiB (`snapshotSendBufferSize`), plus headers
-_LINGERS_NS: Final = 10 * NS  # our choice, to bridge the pauses between reads
+"""Minimum average response size. Deliberately low, since the average includes all small responses."""
+_HEAVY_PER_S: Final = 5 * MB  # heuristic: excludes intervals with ordinary traffic
+_MIN_BYTES: Final = 100 * MB  # heuristic: well below the 900 MB that a member sent in our large-read test
+_MIN_MEMORY: Final = 200 * MB  # heuristic: in that test, memory usage grew from 190 to 976 MB
+_BACKUP_PART_BYTES: Final = 33_000  # etcd sends backups in 32 KiB chunks (`snapshotSendBufferSize`), plus headers
+_LINGERS_NS: Final = 10 * NS  # heuristic: bridges the pauses between reads
 _BEFORE_NS: Final = 180 * NS
-"""The usual memory is the lowest in this time. We chose it because `MemberReport.trend` is detailed for 3 min."""
+"""Window whose lowest memory usage is the baseline. Matches the 3 min of detailed samples in `MemberReport.trend`."""
 
 
 class _LargeReads(NamedTuple):
-    """The measurements with large reads, the bytes that were sent for them at least, and the number of reads."""
+    """The measurements that contain large reads, a lower bound on the bytes sent, and the number of reads."""
 
     measurements: list[Measurement]
     sent_bytes: int
@@ -37,9 +38,9 @@ class _LargeReads(NamedTuple):
 
 
 def _large_reads(measurements: Sequence[Measurement]) -> _LargeReads | None:
-    """Return the large reads in these measurements; None if they are too few or too small.
+    """Return the large reads in these measurements, or None if they are too few or too small.
 
-    A response is counted when it is ready, which can be seconds before its bytes are.
+    etcd counts a response when it is ready, which may be seconds before it counts the bytes.
     """
     if sum(measurement.client_bytes for measurement in measurements) < _MIN_BYTES:
         return None
@@ -49,7 +50,7 @@ def _large_reads(measurements: Sequence[Measurement]) -> _LargeReads | None:
         for measurement in measurements
         if measurement.puts and measurement.put_bytes
     )
-    event_bytes = 2 * max(put_sizes, default=MB) + 100  # an event can also have the previous value of its key
+    event_bytes = 2 * max(put_sizes, default=MB) + 100  # an event may also include the key's previous value
 
     def read_bytes(measurement: Measurement) -> int:
         events = measurement.watch_events or measurement.watch_responses
@@ -69,7 +70,7 @@ def _large_reads(measurements: Sequence[Measurement]) -> _LargeReads | None:
 
 
 def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
-    """Return the memory of the process before that time, and its peak since then; 0 for unknown."""
+    """Return the baseline memory usage before `since_ns` and the peak since then. Unknown values are 0."""
     restart_ns = 0 if report.restart is None else report.restart.at_ns
     first_ns = max(since_ns - _BEFORE_NS, restart_ns)
     before = (usage.memory_bytes for usage in report.trend if first_ns <= usage.at_ns <= since_ns)
@@ -99,8 +100,8 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         is_current = bool(facts.evidence.measurements(node)) and not facts.members[node].is_lost
         if is_current:
             if facts.recent(node, "slow_disk") is not None:
-                continue  # large reads explain a lack of processor time, but no slow disk, which must not be hidden
-            # If the reads began before the monitor, the usual memory is unknown.
+                continue  # large reads explain CPU starvation, but must not mask a slow disk
+            # If the reads started before monitoring did, the baseline memory usage is unknown.
             is_swollen = sent_bytes >= 10 * database_bytes and peak_memory >= 2 * _MIN_MEMORY + 4 * database_bytes
             is_strained = has_grown or is_swollen or facts.recent(node, "large_reads") is not None
             is_harmed = is_slow or (is_repeated and is_strained)
@@ -144,7 +145,7 @@ _PAGE: Final = Step(
 
 
 def _sent_to_clients(report: MemberReport) -> float | None:
-    # A counter that did not rise is not recorded, so only the gauges that are read with it show that it was read.
+    # Unchanged counters are not recorded, so use the accompanying gauges to tell zero from missing.
     last = report.measurements[-1]
     if last.memory_bytes is None and last.keys is None:
         return None

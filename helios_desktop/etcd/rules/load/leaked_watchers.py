@@ -1,6 +1,7 @@
-"""A member has at least 10 000 watchers, and their number keeps rising, or 20 000 new ones have swollen its memory.
+"""Detect a watcher leak.
 
-Watchers that only move to it from another member do not count.
+Fires if a member has at least 10,000 watchers and the number keeps growing, or if 20,000 new watchers have inflated its
+memory usage. Watchers that merely move over from another member are ignored.
 """
 
 from collections.abc import Iterator
@@ -15,13 +16,13 @@ from helios_desktop.etcd.rules.metrics import measured_members
 from helios_desktop.etcd.rules.trend import steady_growth
 from helios_protocol.timestamps import NS
 
-_MANY: Final = 10_000  # our choice: in our run, 40 000 watchers doubled a member's memory
+_MANY: Final = 10_000  # heuristic: in our test, 40,000 watchers doubled a member's memory usage
 _LEAKS: Final = {45 * 60 * NS: (1_000, 0.05), 3 * 60 * NS: (5_000, 0.25), 30 * NS: (5_000, 0.5)}
-"""Watchers must grow by this (number, share), per duration. We require a short growth to be steeper."""
+"""Minimum watcher growth as (count, fraction), by window length. Shorter windows require steeper growth."""
 
 
 def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
-    """Return the sample from which the watchers have risen; None if they have not."""
+    """Return the sample at which the watcher count started to grow, or None if there is no leak."""
     margin = 2 if is_open else 1
     for span_ns, (least, share) in _LEAKS.items():
         growth = steady_growth(report.trend, lambda usage: usage.watchers, span_ns)
@@ -41,7 +42,7 @@ def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
 
 
 def _added_in_cluster(facts: RuleContext, since_ns: int) -> int:
-    """Return by how many the watchers of all members have risen. A member that is down has lost its watchers."""
+    """Return the cluster-wide increase in watchers since `since_ns`. Members that are down count as having none."""
     added = 0
     for node, observer in facts.evidence.observers.items():
         earlier = [usage for usage in observer.report.trend if usage.at_ns <= since_ns + NS]

@@ -1,4 +1,4 @@
-"""A member has committed entries, but has applied none of them for 5 s."""
+"""Detect a member that has not applied any of its pending committed entries for 5 s."""
 
 import dataclasses
 from collections.abc import Iterator
@@ -21,7 +21,7 @@ def _has_other_cause(facts: RuleContext, node: str) -> bool:
         return True
     if any(measurement.is_defragmenting or measurement.is_receiving_snapshot for measurement in latest):
         return True
-    # An overloaded member still advances, in long steps.
+    # An overloaded member still makes progress, with long pauses in between.
     behind = unchanged(report, lambda status: status.unapplied > 0)
     is_overloaded = facts.recent(node, "overload", facts.now_ns - behind[0].at_ns) is not None
     return is_overloaded and behind[0].applied_index != behind[-1].applied_index

@@ -1,4 +1,4 @@
-"""A member applies entries more slowly than they are committed, although its log syncs take less than 50 ms."""
+"""Detect a member that applies entries more slowly than they are committed, although log syncs take under 50 ms."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -12,7 +12,7 @@ from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.etcd.rules.metrics import measured_members
 
-_FAST_SYNC_MS: Final = 50  # our choice, fitted to runs with faults: with slower syncs, the disk may be the cause
+_FAST_SYNC_MS: Final = 50  # tuned in fault tests: with slower syncs, the disk may be the cause
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
@@ -26,7 +26,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             continue
 
         behind = unchanged(report, lambda status: status.unapplied > 0)
-        # A member that applies nothing at all has another problem, and its first step after that only catches up.
+        # A member that applies nothing is stuck rather than overloaded, and its first advance is just catch-up.
         steps = len({status.applied_index for status in behind}) - 1
         was_stuck = facts.recent(node, "not_applying") is not None
         min_steps = 2 if was_stuck else 1

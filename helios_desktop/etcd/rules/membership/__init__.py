@@ -1,1 +1,1 @@
-"""Rules about the member list, and the ids and versions of members."""
+"""Rules about cluster membership, member IDs and versions."""

@@ -1,4 +1,7 @@
-"""Members run different versions, and none was restarted for an hour. If only the patch level differs, it is a note."""
+"""Detect an unfinished upgrade: members run different versions, and none has restarted for an hour.
+
+A difference in the patch version alone is only informational.
+"""
 
 import re
 from collections.abc import Iterator
@@ -13,7 +16,7 @@ from helios_desktop.etcd.rules import procedures
 from helios_protocol.timestamps import NS
 
 _UPGRADE_NS: Final = 3_600 * NS
-"""We assume that an upgrade restarts the next member within this time, even if it drains and reboots the machine."""
+"""Assumed maximum time between restarts in a rolling upgrade, including draining and rebooting the host."""
 _VERSION: Final = re.compile(r"v?([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})")
 
 
@@ -27,7 +30,7 @@ def _versions(facts: RuleContext) -> dict[str, tuple[int, ...]]:
 
 
 def _running_since_ns(facts: RuleContext, node: str) -> int:
-    """Return a time since which the process has certainly run. Without its uptime, that is the time of connecting."""
+    """Return the process start time or, if the uptime is unknown, the time the connection was opened."""
     observer = facts.evidence.valid_observers[node]
     start = observer.report.started_ns
     opened_ns = observer.connection.opened_ns
@@ -43,7 +46,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
     changes_ns = [_running_since_ns(facts, node) for node in versions]
     if len(versions) < len(facts.members):
-        # A member that is down may be getting its upgrade.
+        # A member may be down because it is being upgraded.
         lost_members = (member for member in facts.members.values() if member.is_lost)
         changes_ns += (member.since_ns or 0 for member in lost_members)
     is_upgrading = facts.now_ns - max(changes_ns) < _UPGRADE_NS
@@ -69,7 +72,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
     yield Finding(
         nodes=outdated_nodes,
         text=f"The versions differ: {listing}.",
-        # The cluster keeps to the protocol of its oldest minor version, and etcd supports that only for an upgrade.
+        # The cluster uses the protocol of its oldest minor version, which etcd only supports during upgrades.
         level=Health.HEALTHY if oldest[:2] == newest[:2] else Health.DEGRADED,
         detail=" and ".join(nodes_by_version),
         clues=clues,

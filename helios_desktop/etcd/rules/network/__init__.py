@@ -1,1 +1,1 @@
-"""Rules about the links between members."""
+"""Rules about network problems between members."""

@@ -1,7 +1,7 @@
-"""A member misses links to peers that run and take part. A cut and heavy packet loss look the same.
+"""Detect missing links between otherwise healthy members, caused by a network cut or heavy packet loss.
 
-Links to a member that has come back get two minutes. A member is named only if the counts of all members single it out,
-and no other fault can have distorted them.
+Links to a recovered member get a two-minute grace period. A member is only named if the link counts of all members
+single it out and no other fault could have distorted them.
 """
 
 from collections.abc import Iterator, Mapping
@@ -19,11 +19,14 @@ from helios_desktop.etcd.rules.metrics import measured_members, streak
 from helios_protocol.timestamps import NS
 
 _FIRST_LINK_NS: Final = 6 * NS
-"""After a member has started, its links can take this long."""
+"""Time allowed for a member to establish its links after starting."""
 _RECONNECT_NS: Final = 120 * NS
-"""Peers keep their old connections to a member until TCP sends again. Linux waits at most this long (`TCP_RTO_MAX`)."""
+"""Time allowed for links to a recovered member to come back.
+
+Peers keep their old connections until TCP retransmits, which on Linux takes at most this long (`TCP_RTO_MAX`).
+"""
 _COUNTS: Final = 2
-"""The link to a member that fails is missing before anything else shows that, so the first count is not enough."""
+"""Number of consecutive low link counts required. A missing link is also the first symptom of a failed member."""
 _COUNTS_WITHOUT_MEMBER: Final = 4  # by then, the other end has counted its links too: that takes up to 8 s
 
 
@@ -45,7 +48,10 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 
 def _ends(facts: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
-    """Return the member that all missing links have in common, or both ends of a cut. A count names no peer."""
+    """Return the member that all missing links have in common, or both ends of a single broken link.
+
+    This has to be inferred, because link counts do not identify the peer.
+    """
     earlier_ends = tuple(node for node in missing if facts.recent(node, "broken_link", STABLE_NS))
     if earlier_ends:
         return earlier_ends
@@ -55,10 +61,10 @@ def _ends(facts: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[s
     common_ends = tuple(node for node, count in missing.items() if count > 1)
     if common_ends:
         return common_ends
-    if peers > 2 and len(missing) == peers:  # all members but one miss a link
+    if peers > 2 and len(missing) == peers:  # all members but one are missing a link
         return tuple(node for node, member in facts.state.members.items() if member.is_started and node not in missing)
 
-    # A cut does not come and go, and a follower that is cut from its leader is partitioned.
+    # A cut link is not intermittent, and a follower that is cut off from its leader counts as partitioned.
     if len(missing) != 2 or facts.leadership.leader in missing:
         return ()
     steps = (step for node in facts.members for step in pairwise(facts.evidence.measurements(node)))
@@ -69,9 +75,9 @@ def _ends(facts: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[s
 
 
 def _disturbed(facts: RuleContext) -> set[str]:
-    """Return the members that were lately lost, or seemed to lose packets.
+    """Return the members that were recently lost or showed symptoms of packet loss.
 
-    A full count does not show that their links are back: the delayed heartbeats of one link make up for another.
+    A full link count does not confirm their recovery, since delayed heartbeats on one link can mask a missing link.
     """
     recent_spans = (span for span in facts.state.recent_findings if span.last_ns > facts.now_ns - _RECONNECT_NS)
     nodes = {span.node for span in recent_spans if span.is_lost or span.cause == "packet_loss"}
@@ -79,7 +85,7 @@ def _disturbed(facts: RuleContext) -> set[str]:
 
 
 def _unexplained(facts: RuleContext, node: str, report: MemberReport) -> int:
-    """Return how many more links a member misses than there are peers with another fault."""
+    """Return the number of a member's missing links that are not explained by other faults on its peers."""
     evidence = facts.evidence
     last = report.measurements[-1]
     if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
@@ -103,7 +109,7 @@ def _unexplained(facts: RuleContext, node: str, report: MemberReport) -> int:
 
 
 def _counts_links(facts: RuleContext, node: str) -> bool:
-    """Return whether the member has all links that it can have."""
+    """Return whether the member's link count is known and accounts for every peer that is not lost."""
     if not is_measured(facts, node) or facts.evidence.measurements(node)[-1].links is None:
         return False
     return facts.evidence.missing_links(node) <= sum(member.is_lost for member in facts.members.values())

@@ -1,4 +1,4 @@
-"""A member reports to the monitor, but does not respond to the leader, and nothing shows why yet."""
+"""Detect a member that responds to the monitor but not to the leader, for no known reason."""
 
 from collections.abc import Iterator
 

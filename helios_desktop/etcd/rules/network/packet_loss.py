@@ -1,7 +1,8 @@
-"""Some messages of a member arrive, but others do not.
+"""Detect packet loss between members.
 
-Some of the leader's requests keep failing. Or, for 4 s, a follower gets heartbeats but no entries, or a member can send
-nothing: then mostly large packets are dropped (MTU). Or one follower loses its leader for a moment, twice in 20 s.
+Fires if a fraction of the leader's requests keeps failing, or if a follower briefly loses its leader twice in 20 s.
+Also fires if, for 4 s, a follower receives heartbeats but no entries or a member cannot send anything, which usually
+means that large packets are being dropped (an MTU problem).
 """
 
 import dataclasses

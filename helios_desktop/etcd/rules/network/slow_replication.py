@@ -1,8 +1,8 @@
-"""Round trips between members take far longer than before, or writes wait for 0.5 s although no member is slow.
+"""Detect unusually high latency between members, or writes that wait 0.5 s although no member is slow.
 
-Helios: half of the last `append_entries` took 350 ms, or 250 ms and four times their best; requests that hung during a
-loss do not count. etcd: both ends have twice measured 500 ms, or 150 ms and three times their best, which takes up to a
-minute. A link between two followers is only a note.
+On Helios, the recent median `append_entries` latency must reach 350 ms, or both 250 ms and four times its best value.
+Requests that hung while the member was lost are ignored. On etcd, both ends must twice measure 500 ms, or both 150 ms
+and three times their best value, which takes up to a minute. A slow link between two followers is only informational.
 """
 
 import dataclasses
@@ -29,13 +29,13 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _LONG_MS: Final = 150  # as in etcd's own alert rules
-_TIMES_USUAL: Final = 3  # our choice, so that distance alone is not slow
+_TIMES_USUAL: Final = 3  # heuristic: avoids flagging links that are merely long-distance
 _PROBE_NS: Final = 30 * NS
-"""etcd publishes a moving average this often. When a delay is over, each value is a third of the previous value."""
-_FADING: Final = 0.6  # our choice: between that third and a steady value
+"""Interval at which etcd publishes its moving average. After a delay ends, each value is a third of the last."""
+_FADING: Final = 0.6  # heuristic: between that decay ratio and a steady value
 _OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreachable")
-"""These delay the probes as well, and the next four averages show that."""
-_FAST_SYNC_MS: Final = 50.0  # our choice: a tenth of a slow write
+"""Other faults that delay the probes and inflate the next four averages."""
+_FAST_SYNC_MS: Final = 50.0  # heuristic: a tenth of the slow write threshold
 
 
 def _find(facts: RuleContext) -> list[Finding]:
@@ -43,7 +43,10 @@ def _find(facts: RuleContext) -> list[Finding]:
 
 
 def _slow_probes(facts: RuleContext) -> Iterator[Finding]:
-    """Both ends must agree: the peers of a paused process measure long round trips, while it measures none."""
+    """Return findings for links whose probes show high round-trip times.
+
+    Both ends must agree, because the peers of a paused process measure long round trips while it measures none.
+    """
     slow_links = {}
     for ends in combinations(sorted(facts.members), 2):
         there = _long_probe(facts, *ends)
@@ -56,7 +59,7 @@ def _slow_probes(facts: RuleContext) -> Iterator[Finding]:
             slow_links[ends] = slow_replication.slow_link(*ends, ms, there.observation)
 
     common_ends = tuple(node for node in sorted_names(facts.members) if all(node in ends for ends in slow_links))
-    # Followers send each other nothing until there is an election.
+    # Followers only exchange messages during elections.
     level = Health.DEGRADED if any(facts.leadership.leader in (None, *ends) for ends in slow_links) else Health.HEALTHY
     return (
         replace(finding, nodes=common_ends, level=level, lingers_ns=_PROBE_NS // 2) for finding in slow_links.values()
@@ -64,7 +67,7 @@ def _slow_probes(facts: RuleContext) -> Iterator[Finding]:
 
 
 def _probes(facts: RuleContext, node: str) -> dict[str, Sourced[PeerRoundTrip]]:
-    """Return the current round trips of a member that takes part, by the id of the peer."""
+    """Return a reachable member's current round-trip times, by peer ID."""
     observer = facts.evidence.observers.get(node)
     known = observer.report.round_trips if observer is not None and takes_part(facts, node) else {}
     return {peer: probe for peer, probe in known.items() if facts.now_ns - probe.at_ns <= 1.5 * _PROBE_NS}
@@ -79,7 +82,10 @@ def _long_probe(facts: RuleContext, node: str, peer: str) -> Sourced[PeerRoundTr
 
 
 def _waiting_writes(facts: RuleContext) -> Iterator[Finding]:
-    """A write waits for the disks, for its turn to be applied, and for a round trip. This singles out no member."""
+    """Yield a cluster-wide finding if writes are slow and only the network can explain it.
+
+    A write waits for the disks, the apply queue and a round trip, so this works by ruling out the first two.
+    """
     evidence = facts.evidence
     nodes = facts.writes.troubled
     if len(nodes) < max(2, evidence.quorum):

@@ -1,1 +1,1 @@
-"""Rules about a member's process: stopped, frozen, or short of resources."""
+"""Rules about member processes that are stopped, frozen or short of resources."""

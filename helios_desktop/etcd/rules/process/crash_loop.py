@@ -1,6 +1,6 @@
-"""A member was restarted three times within 5 min, and never ran for more than 2 min in between.
+"""Detect a crash loop: three restarts of a member within 5 min, with at most 2 min of uptime between them.
 
-On etcd, twice is enough if members take turns, which a single rolling restart does not explain.
+On etcd, two restarts are enough if members restart in turn, which a single rolling restart does not explain.
 The monitor cannot tell a crash from a clean shutdown, so the cause is only probable.
 """
 
@@ -14,7 +14,7 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.thresholds import CRASH_LOOP_RESTARTS
 
 _IN_TURN_RESTARTS: Final = 2
-"""This many are enough if another member has as many, at other times. A rolling restart has one per member."""
+"""Restart threshold when several members restart in turn. A rolling restart only causes one per member."""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:

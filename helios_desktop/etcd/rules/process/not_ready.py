@@ -1,4 +1,4 @@
-"""A member that refused connections accepts them again, but has not responded for 15 s. It cannot finish its start."""
+"""Detect a member that is stuck during startup: it accepts connections again, but has not responded for 15 s."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -12,11 +12,11 @@ from helios_desktop.core.model.observation import Cause
 from helios_protocol.timestamps import NS
 
 _START_NS: Final = 15 * NS
-"""We assume that a normal start takes less time."""
+"""Assumed maximum duration of a normal startup."""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
-    # Without a leader, no member can finish its start.
+    # No member can finish starting up without a leader.
     if facts.leadership.exists:
         for member in lost_members(facts):
             observer = facts.evidence.observers.get(member.id)
@@ -28,7 +28,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
                 continue
             stop = facts.during_loss(member.id, "stopped")
             silent_ns = observer.connection.changed.received_ns
-            # After a long stop, a slow start is only its end.
+            # After a long downtime, treat a slow startup as part of that downtime.
             is_late = stop is not None and facts.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
             if is_late or facts.recent(member.id, "not_ready"):
                 text = f"{member.id} no longer refuses connections, but does not respond."

@@ -1,6 +1,6 @@
-"""A member is within 150 of its limit of open files, where etcd stops accepting clients. From 80 % on, it is a note.
+"""Detect a member that is within 150 of its open file limit, at which point etcd stops accepting clients.
 
-The alert is critical if no member is known to accept clients.
+An informational note is raised at 80% of the limit. The alert is critical if no member is known to accept clients.
 """
 
 from collections.abc import Iterator
@@ -15,13 +15,13 @@ from helios_desktop.core.model.member_report import RESERVED_FILES, Measurement,
 from helios_desktop.etcd.rules.metrics import measured_members
 
 _NEAR_PERCENT: Final = 80
-"""From this share of the limit on, etcd warns in its log."""
+"""Percentage of the limit at which etcd logs a warning."""
 _FAR_PERCENT: Final = 70
-"""Below this share of the limit, the finding is resolved."""
+"""Percentage of the limit below which the finding is resolved."""
 
 
 def limit_text(name: str, latest: Measurement) -> str:
-    """Return a sentence if a member is at its limit, otherwise ""."""
+    """Return a message if the member has reached its open file limit, otherwise ""."""
     if not latest.is_at_file_limit:
         return ""
     return f"{name} has {_counts(latest)} open files, and the last {RESERVED_FILES} are not for clients."
@@ -64,13 +64,13 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             since_ns=latest.at_ns,
             detail=detail,
             value=latest.open_files,
-            # The clients that are connected go on, but none of them can be restarted.
+            # Connected clients keep working, but could not reconnect after a restart.
             severity=Severity.CRITICAL if are_all_full else None,
         )
 
 
 def _counts_files(facts: RuleContext, node: str) -> bool:
-    """A process that cannot open another file cannot count them either."""
+    """Return whether the member reports its open file count, which requires a free file descriptor."""
     measurements = facts.evidence.measurements(node)
     return bool(measurements) and measurements[-1].open_files is not None
 

@@ -1,6 +1,7 @@
-"""A member responds 125 ms late even to requests that need no disk, so it probably gets too little CPU time.
+"""Detect probable CPU starvation: a member responds 125 ms late even to requests that need no disk access.
 
-A delay that a slow or lossy link of the monitor can explain does not count, nor one while the monitor itself is late.
+Delays are ignored if the monitor's own connection is slow or lossy enough to explain them, or if the monitor itself is
+stalled.
 """
 
 from collections.abc import Iterator
@@ -16,7 +17,7 @@ from helios_desktop.etcd.rules.metrics import measured_members, start_ns
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
     for node, report in measured_members(facts):
-        # A lack of processor time does not explain lost links.
+        # CPU starvation does not explain missing links.
         if is_starved(facts.evidence, node) and not (facts.members[node].is_lost and facts.evidence.is_cut_off(node)):
             recent = report.measurements[-3:]
             delay_ms = two_digits(max(measurement.delay_ms for measurement in recent))

@@ -1,1 +1,1 @@
-"""Rules about disks, and the size of the database."""
+"""Rules about disk performance and database size."""

@@ -1,4 +1,4 @@
-"""A member rewrites its database, and responds to no client meanwhile."""
+"""Detect a member that is defragmenting its database and therefore not serving clients."""
 
 from collections.abc import Iterator
 

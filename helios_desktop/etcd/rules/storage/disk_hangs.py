@@ -1,4 +1,4 @@
-"""A member has work, but for 4 s it has neither synced its log nor sent anything. Mostly, its disk is the cause."""
+"""Detect a probably hung disk: a member has pending work, but has not synced its log or sent anything for 4 s."""
 
 from collections.abc import Iterator, Sequence
 
@@ -21,10 +21,10 @@ from helios_desktop.etcd.rules.metrics import (
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
     if facts.recent(cause="packet_loss") is not None:
-        return  # a member whose connections are blocked sends and syncs nothing either
+        return  # blocked connections cause the same symptoms
     for node, report in measured_members(facts):
         still = _standstill_in_term(facts, report)
-        is_seen = len(still) > 1 and covers(facts, still)  # one alone can cover a time in which it was frozen
+        is_seen = len(still) > 1 and covers(facts, still)  # a single measurement may span a process freeze
         is_network = is_seen and (facts.evidence.is_cut_off(node) or blocked_sending(facts, node, report))
         if is_seen and _has_work(facts, node, report, still) and not is_network:
             yield Finding(
@@ -45,14 +45,14 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
 
 
 def _standstill_in_term(facts: RuleContext, report: MemberReport) -> list[Measurement]:
-    """Return the standstill without the time before the member's last election, in which it waited for a leader."""
+    """Return the stalled measurements since the last term or role change, to exclude time spent without a leader."""
     since_ns = max((reported.at_ns for reported in (report.term, report.role) if reported is not None), default=0)
     return [measurement for measurement in standstill(facts, report) if measurement.at_ns > since_ns]
 
 
 def _has_work(facts: RuleContext, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
     if not report.statuses:
-        # Its status can time out from the start. Only a member that has a leader keeps writes for so long.
+        # Status requests may have timed out from the start. Writes only stay pending this long if there is a leader.
         return report.timed_out is not None and all(measurement.pending for measurement in still)
     if report.statuses[-1].has_leader is False:
         return False
@@ -66,7 +66,7 @@ def _has_work(facts: RuleContext, node: str, report: MemberReport, still: Sequen
     if any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
         return True
 
-    # Until its election timeout, a follower keeps its writes for a leader that is gone. That needs no disk.
+    # A follower holds writes for a lost leader until its election timeout, which involves no disk activity.
     leader_reports = (other for name, other in measured_members(facts) if name == report.statuses[-1].leader)
     is_leader_still = any(covers(facts, standstill(facts, other)) for other in leader_reports)
     has_writes = any(measurement.pending or measurement.failed for measurement in still)
@@ -74,7 +74,7 @@ def _has_work(facts: RuleContext, node: str, report: MemberReport, still: Sequen
 
 
 def _works(facts: RuleContext, node: str) -> bool:
-    """Return whether the member syncs or sends again. A hanging disk is quiet once the clients have given up."""
+    """Return whether the member has resumed syncing or sending. A hung disk looks idle once clients give up."""
     if not takes_part(facts, node):
         return False
     return any(measurement.syncs or measurement.sent_bytes for measurement in facts.evidence.measurements(node)[-2:])

@@ -1,7 +1,7 @@
-"""The database keeps growing, and will be full within 4 h at the rate of the last 15 min. It is unknown with what.
+"""Detect unexplained database growth that will reach the quota within 4 h at the rate of the last 15 min.
 
-A faster growth is found sooner: after 3 min if 30 min are left, and after 30 s if 3 min are. Growth that each
-compaction undoes does not count.
+Faster growth is detected sooner: after 3 min if 30 min remain, and after 30 s if 3 min remain. Growth that is reclaimed
+by each compaction is ignored.
 """
 
 from functools import partial

@@ -1,6 +1,6 @@
-"""The database is nearly full or will be full soon, as for `filling_up`, and it grows by new keys.
+"""Detect a database that is nearly full or filling up (see `filling_up`) because of new keys.
 
-At least a third of the writes create a key, or their number rises while the history is compacted.
+Fires if at least a third of the writes create a key, or if the key count grows while the history is being compacted.
 """
 
 from functools import partial

@@ -1,6 +1,6 @@
-"""A compaction blocks the writes of a member: for 2 s in all, in steps of at least 0.25 s, or in one that lasts.
+"""Detect a compaction that blocks writes, either for 2 s in steps of at least 0.25 s, or in one long ongoing step.
 
-A compaction that takes long, but lets writes pass between short steps, does no harm and is not reported.
+A long compaction that lets writes through between short steps is harmless and is not reported.
 """
 
 from collections.abc import Iterator, Sequence
@@ -16,15 +16,15 @@ from helios_desktop.core.model.member_report import Measurement, MemberReport
 from helios_desktop.etcd.rules.metrics import measured_members, per_second, start_ns
 from helios_protocol.timestamps import NS
 
-_LONG_STEP_MS: Final = 250  # our choice: writes pass between shorter steps
-_MIN_BLOCKED_MS: Final = 2_000  # our choice: as long as a member must stand still to count as blocked
-_BEFORE_NS: Final = 3 * NS  # our choice: more than one period of the metrics, so that the order is known
-_SLOW_SYNC_MS: Final = 100  # our choice: with slower syncs, the disk explains the long steps
+_LONG_STEP_MS: Final = 250  # heuristic: writes get through between shorter steps
+_MIN_BLOCKED_MS: Final = 2_000  # heuristic: matches the stall time after which a member counts as blocked
+_BEFORE_NS: Final = 3 * NS  # heuristic: longer than one scrape interval, so that the order is known
+_SLOW_SYNC_MS: Final = 100  # heuristic: with slower syncs, the disk explains the long steps
 _SLOW_ANYWAY: Final = ("overload", "slow_disk", "not_applying")
 
 
 def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
-    """Return the measurements of the compaction that runs, or has just ended; none if there is none."""
+    """Return the measurements covering the ongoing or just-finished compaction, if any."""
     compaction: list[Measurement] = []
     for before, measurement in pairwise(measurements):
         if compaction and compaction[-1].compactions:
@@ -42,7 +42,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             continue
         since_ns = start_ns(during)
         others = filter(None, (facts.recent(node, cause) for cause in _SLOW_ANYWAY))
-        # A step also takes long if it waits for an overloaded member, or for a disk that is slow even for the log.
+        # Steps are also slow if the member was already overloaded, or if the disk is slow even for log syncs.
         if any(other.since_ns < since_ns - _BEFORE_NS for other in others):
             continue
         if (

@@ -1,4 +1,7 @@
-"""The fullest database uses at least 80 % of its quota. The databases of all members are about as large."""
+"""Detect a database that uses at least 80% of its quota.
+
+Only the fullest member is checked, since all members' databases are about the same size.
+"""
 
 from functools import partial
 

@@ -1,6 +1,6 @@
-"""The database is nearly full or will be full soon, as for `filling_up`, and it grows by old versions of its keys.
+"""Detect a database that is nearly full or filling up (see `filling_up`) because its history is not compacted.
 
-The revision rises, while the number of keys and the revision of the last compaction stay.
+Fires if the revision increases while the key count and the last compacted revision stay the same.
 """
 
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""The cluster refuses writes because a database reached its quota. The alarm stays when there is space again."""
+"""Detect the NOSPACE alarm, which blocks writes once a database reaches its quota, even after space is freed."""
 
 from collections.abc import Iterator
 from typing import Final

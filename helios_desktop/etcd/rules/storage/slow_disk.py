@@ -1,7 +1,8 @@
-"""A member's disk is slow in three measurements in a row, or in two with over 2 s of syncs. A hiccup is shorter.
+"""Detect a persistently slow disk.
 
-It is slow if WAL fsyncs take 50 ms on average, or if a quarter of the writes take over 128 ms (WAL) or 256 ms
-(database). 1 % of the writes are enough if that goes on for half a minute.
+A disk is slow if WAL fsyncs average 50 ms, or if a quarter of the writes take over 128 ms (WAL) or 256 ms (database).
+To exclude brief spikes, this must hold for three consecutive measurements, or for two with over 2 s of sync time. If it
+continues for half a minute, 1% of the writes is enough.
 """
 
 from collections.abc import Iterator
@@ -24,13 +25,13 @@ from helios_protocol.timestamps import NS
 
 _WAL: Final = "WAL fsync"
 _SLOW_MEAN_MS: Final = 50
-"""We chose five times what etcd recommends for the 99th percentile. Cloud disks take 10 to 15 ms."""
+"""Mean fsync time that counts as slow. Chosen as five times etcd's recommended p99; cloud disks take 10 to 15 ms."""
 _IN_A_ROW: Final = 3
-"""A hiccup of a second can fall into two measurements."""
+"""Number of consecutive slow measurements required. A one-second spike can span two."""
 _MOST_MEASUREMENTS: Final = 12
-"""This is most of the 16 measurements that are kept. We chose it because a hiccup every 10 s falls into at most 8."""
+"""Number of the 16 retained measurements that must have a slow p99. A spike every 10 s affects at most 8."""
 _LASTS_NS: Final = 8 * NS
-"""A disk is no longer slow after this time of fast writes. We chose it so that the finding does not flap."""
+"""Period of fast writes after which the finding clears. Prevents flapping."""
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
@@ -49,13 +50,13 @@ def _is_slow(measurement: Measurement, writes: DiskWrites) -> bool:
 
 
 def _last_slow_period(samples: list[tuple[Measurement, DiskWrites]]) -> list[tuple[Measurement, DiskWrites]]:
-    """Return the last slow measurements that are more than a hiccup."""
-    # etcd's documentation recommends watching the 99th percentile.
+    """Return the most recent run of slow measurements that is longer than a brief spike."""
+    # etcd's documentation recommends monitoring the 99th percentile.
     tails = [(measurement, writes) for measurement, writes in samples if 100 * writes.slow >= writes.stats.count]
     periods = [tails] if len(tails) >= _MOST_MEASUREMENTS else []
     for row in (list(row) for is_slow, row in groupby(samples, lambda pair: _is_slow(*pair)) if is_slow):
         synced_ms = sum(measurement.syncs * (measurement.sync_ms or 0) for measurement, _writes in row)
-        # A single slow write can also come from a process that was frozen.
+        # A single slow write may also be caused by a frozen process.
         if len(row) >= _IN_A_ROW or (len(row) > 1 and synced_ms > HICCUP_MS):
             periods.append(row)
     return max(periods, key=lambda period: period[-1][0].at_ns, default=[])
@@ -78,7 +79,7 @@ def _slow_writes(facts: RuleContext, node: str, report: MemberReport, name: str)
     count = sum(writes.slow for _measurement, writes in samples)
     total = sum(writes.stats.count for _measurement, writes in samples)
     p99_ms = max(_p99_ms(writes) for _measurement, writes in slow)
-    # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
+    # A histogram only provides bucket bounds, and the estimate is close to the upper bound.
     p99 = f"up to {latency_text(two_digits(p99_ms))}"
     recommended = latency_text(slow[0][1].recommended_ms)
     text = f"The disk of {node} is slow: p99 {name} {p99}; it should be below {recommended}."
@@ -117,12 +118,12 @@ def _slow_writes(facts: RuleContext, node: str, report: MemberReport, name: str)
         text=text,
         evidence=report.measured,
         since_ns=slow[0][0].since_ns,
-        # A process that responds late also notices late that a write is finished.
+        # A CPU-starved process is slow to notice completed writes, which inflates their latency.
         is_probable=2 * sum(measurement.delay_ms >= STARVED_MS for measurement, _writes in slow) > len(slow),
         detail=f"p99 {name} {p99}",
         value=p99_ms,
         clues=tuple(clues),
-        # It is found until the next measurement, but it ended with the last slow one.
+        # The rule keeps firing until the next measurement, but the fault ended with the last slow one.
         lingers_ns=max(_LASTS_NS, facts.now_ns + NS - slow[-1][0].at_ns),
     )
 

@@ -1,7 +1,7 @@
-"""Whether the database runs out of space, what fills it, and what helps against that.
+"""Shared logic for the database space rules: growth forecasts, root cause analysis and remedies.
 
-One lack of space is one incident, whose cause is `key_flood` or `no_compaction` as soon as that is known, or else
-`low_space` or `filling_up`. The databases of all members are about as large, so only the fullest one counts.
+A space shortage is reported as a single incident. Its cause is `key_flood` or `no_compaction` once known, and
+`low_space` or `filling_up` until then. Only the fullest database is checked, since all are about the same size.
 """
 
 from collections.abc import Iterator
@@ -25,13 +25,13 @@ GAPS: Final = "gaps"
 
 _HOUR_NS: Final = 60 * MINUTE_NS
 _LONG_NS: Final = 15 * MINUTE_NS
-"""We chose this because Kubernetes compacts every 5 min by default, so each third of this time has a compaction."""
+"""Longest growth window. Kubernetes compacts every 5 min by default, so each third includes a compaction."""
 _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * MINUTE_NS: 30 * MINUTE_NS, 30 * NS: 3 * MINUTE_NS}
-"""A growth counts this far ahead, by its duration. 4 h is as in etcd's mixin; we chose the rest, for floods."""
-_MAX_FORECAST_NS: Final = 60 * DAY_NS  # our choice: minutes of growth say little about later months
+"""Forecast horizon by growth window. The 4 h value matches etcd's mixin; the others are heuristics for floods."""
+_MAX_FORECAST_NS: Final = 60 * DAY_NS  # heuristic: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
-"""Below this share, a database is no longer nearly full. We chose it below `NEARLY_FULL`, to prevent flapping."""
-_URGENT_NS: Final = 15 * NS  # our choice: by then, a database that is filled at once has its alarm
+"""Fraction of the quota below which the finding clears. Lower than `NEARLY_FULL` to prevent flapping."""
+_URGENT_NS: Final = 15 * NS  # heuristic: a database that fills suddenly has raised its alarm by then
 _URGENT_PERCENT: Final = 95  # as in `etcdDatabaseQuotaLowSpace` of etcd's mixin
 _ROOT_CAUSES: Final = ("key_flood", "no_compaction")
 _CAUSES: Final = (*_ROOT_CAUSES, "low_space", "filling_up")
@@ -71,16 +71,16 @@ REMEDIES: Final = {
     HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),
     GAPS: (_BACK_UP, _DEFRAGMENT),
 }
-"""These are the remedies, by the kind of `SpaceUse`."""
+"""Remediation steps, by `SpaceUse.kind`."""
 CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdctl} endpoint status --cluster -w table")
 
 
 class SpaceUse(NamedTuple):
-    """What takes most of the space.
+    """The main consumer of database space.
 
     Attributes:
-        kind: `KEYS` that exist, their `HISTORY`, or the `GAPS` that a compaction leaves in the file.
-        cause: The rule that names it, if the evidence is enough for one.
+        kind: Live `KEYS`, their `HISTORY`, or the `GAPS` that a compaction leaves in the file.
+        cause: The name of the corresponding rule, or "" if the evidence is insufficient.
     """
 
     kind: str
@@ -95,23 +95,26 @@ class _Forecast(NamedTuple):
 
 
 def quota_shares(facts: RuleContext) -> dict[str, float]:
-    """Return the share of its quota that each member uses, as far as that is known."""
+    """Return the fraction of its quota that each member uses, where known."""
     shares = {node: quota_share(report) for node, report in measured_members(facts)}
     return {node: share for node, share in shares.items() if share is not None}
 
 
 def fullest(facts: RuleContext) -> tuple[float, str]:
-    """Return the largest share of a quota that is used, and its member; 0 and "" if that is unknown."""
+    """Return the highest quota usage as (fraction, member), or (0, "") if unknown."""
     shares = ((share, node) for node, share in quota_shares(facts).items())
     return max(shares, default=(0.0, ""))
 
 
 def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _Forecast | None:
-    """Return when the database is full if it grows as in that time. New data first fills the gaps in the file."""
+    """Forecast when the database will be full, based on its growth over the last `span_ns`.
+
+    Free space within the file counts as available, since new data fills it first.
+    """
     latest = report.measurements[-1]
     growth = steady_growth(report.trend, lambda usage: usage.used_bytes, span_ns)
     if growth is None and is_open:
-        # Frequent compactions can hide a growth for a while. It is not over as long as the file keeps growing.
+        # Frequent compactions can temporarily hide growth, so treat it as ongoing while the file keeps growing.
         growth = steady_growth(report.trend, lambda usage: usage.size_bytes, span_ns)
     if growth is None or latest.used_bytes is None or not latest.quota_bytes:
         return None
@@ -126,7 +129,7 @@ def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
     quota_bytes = latest.quota_bytes or 0
     growth = used_bytes - min((usage.used_bytes or 0 for usage in report.trend), default=used_bytes)
     if growth * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota_bytes - used_bytes:
-        return None  # the usual case, which must be cheap
+        return None  # fast path for the common case
 
     for span_ns, horizon_ns in _HORIZONS_NS.items():
         forecast = _forecast(report, span_ns, is_open=is_open)
@@ -138,7 +141,7 @@ def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
 
 
 def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> bool:
-    """Return whether the next compactions may end a growth in time."""
+    """Return whether upcoming compactions may stop the growth before the quota is reached."""
     first, last, _per_ns = forecast.growth
     content = _late_growth_content(report, forecast.growth)
     is_key_flood = content is not None and content.kind == KEYS and not content.is_probable
@@ -151,13 +154,13 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
     if last.compact_revision == first.compact_revision:
         return False
 
-    # After the rate of writes has risen, the history grows for as long as it is kept.
+    # After the write rate increases, the history keeps growing for one retention period.
     earlier = [usage for usage in report.trend if usage.at_ns <= first.at_ns]
     return steady_growth(earlier, lambda usage: usage.used_bytes, span_ns) is None
 
 
 def _left_text(left_ns: int) -> str:
-    # More digits would pretend that the forecast is exact.
+    # Round coarsely to avoid false precision.
     if left_ns < 2 * _HOUR_NS:
         unit_ns = MINUTE_NS
     elif left_ns < 2 * DAY_NS:
@@ -168,7 +171,7 @@ def _left_text(left_ns: int) -> str:
 
 
 def forecast_text(report: MemberReport) -> str:
-    """Return the forecast as a phrase, such as `full in 3 h`; "" if the database does not keep growing."""
+    """Format the forecast, such as `full in 3 h`, or return "" if the database is not growing steadily."""
     if not report.measurements:
         return ""
     forecast = _threat(report, is_open=False) or _forecast(report, _LONG_NS)
@@ -178,14 +181,17 @@ def forecast_text(report: MemberReport) -> str:
 
 
 def _late_growth_content(report: MemberReport, growth: SteadyGrowth) -> SpaceUse | None:
-    """Return what was added after the first third of a growth, in which a client may have created its keys."""
+    """Classify a period of growth, skipping its first third, in which a client may have created its initial keys."""
     since_ns = (2 * growth.first.at_ns + growth.last.at_ns) // 3
     first = next(usage for usage in report.trend if usage.at_ns >= since_ns)
     return _growth_content(first, growth.last)
 
 
 def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
-    """Return what was added between two samples. Only counts are known, and a few values can be very large."""
+    """Classify the growth between two samples as new keys or history, or return None if unclear.
+
+    This is an estimate: only counts are known, and a few values may be very large.
+    """
     if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
         return None
     new_keys = last.keys - first.keys
@@ -227,7 +233,7 @@ def _present_content(last: Usage) -> SpaceUse | None:
 
 
 def find_content(report: MemberReport) -> SpaceUse | None:
-    """Return what fills a database that is nearly full; None if that is unknown."""
+    """Determine the main consumer of space in a nearly full database, or return None if unknown."""
     if not report.trend:
         return None
     last = report.trend[-1]
@@ -243,7 +249,7 @@ def find_content(report: MemberReport) -> SpaceUse | None:
 
 
 def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
-    """Return the clue that selects the advice of a rule."""
+    """Return the clue that selects the rule's advice variant for `content`, if known."""
     if content is None:
         return ()
     return (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
@@ -261,7 +267,8 @@ def find_lack_of_space(facts: RuleContext, rule: str) -> Iterator[Finding]:
     threat = _threat(report, is_open=bool(open_cause))
     if not (threat or is_nearly_full):
         return
-    # A database that gets full has not recovered, so an earlier finding stays. After a repair, the sizes can be old.
+    # Keep an existing finding, since a full database has not recovered. Do not open a new one during or just after the
+    # alarm, because sizes may be stale after a repair.
     if not open_cause and (find_alarm(facts, "no_space") or facts.recent(cause="no_space")):
         return
 
@@ -300,7 +307,7 @@ def find_lack_of_space(facts: RuleContext, rule: str) -> Iterator[Finding]:
 
 
 def _is_urgent(facts: RuleContext, report: MemberReport) -> bool:
-    """Return whether the database has stayed almost full. One that is filled at once has the alert of its alarm."""
+    """Return whether the database has stayed almost full without a NOSPACE alarm, which raises its own alert."""
     latest = report.measurements[-1]
     earlier = [usage for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS]
     if not earlier:

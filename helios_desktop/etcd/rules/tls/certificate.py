@@ -1,4 +1,4 @@
-"""The TLS certificate of a member expires in less than 30 days. In the last week, the alert is critical."""
+"""Detect a member's TLS certificate expiring within 30 days. The alert becomes critical in the last week."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -11,7 +11,7 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.thresholds import EXPIRES_DAYS
 from helios_protocol.timestamps import DAY_NS, NS, format_timestamp
 
-URGENT_DAYS: Final = 7  # our choice: the renewal cannot wait for another week
+URGENT_DAYS: Final = 7  # heuristic: the renewal cannot wait for another week
 
 
 def _find(facts: RuleContext) -> Iterator[Finding]:
@@ -20,7 +20,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         for node, observer in facts.evidence.observers.items()
         if node in facts.members and observer.report.certificate is not None
     }
-    # The first one gives the sentence and the severity.
+    # Sort by expiry, because the first finding determines the message and severity.
     for node, certificate in sorted(certificates.items(), key=lambda item: (item[1].value.expires_s, item[0])):
         expires_ns = certificate.value.expires_s * NS
         days = (expires_ns - facts.now_ns) // DAY_NS

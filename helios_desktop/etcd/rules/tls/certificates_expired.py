@@ -1,4 +1,4 @@
-"""The TLS certificates of all voters have expired. No new client can connect, but connected clients can go on."""
+"""Detect that all voters' TLS certificates have expired, which blocks new clients but not existing connections."""
 
 from collections.abc import Iterator
 
