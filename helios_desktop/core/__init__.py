@@ -1,5 +1,5 @@
-"""Everything that needs no screen.
+"""GUI-independent core of the application.
 
-The data flows from `sources/` through `cluster/` to `journal/`, `alerts/` and `export/`. `monitor/` drives that flow
-for a live cluster, and `recordings/` for a file.
+Data flows from `sources/` through `cluster/` to `journal/`, `alerts/` and `export/`. `monitor/` drives this pipeline
+for live clusters, and `recordings/` for recorded ones.
 """

@@ -1,4 +1,4 @@
-"""How the core learns about another kind of cluster than Helios. `helios_desktop/plugins.py` lists all of them."""
+"""Plugin interface for cluster types other than Helios. Plugins are listed in `helios_desktop/plugins.py`."""
 
 from dataclasses import dataclass, field
 from types import ModuleType
@@ -13,14 +13,14 @@ from helios_desktop.core.sources.source import Source
 
 @dataclass(frozen=True, kw_only=True)
 class Plugin:
-    """All that a kind of cluster adds to the core.
+    """Extensions that add support for a cluster type.
 
     Attributes:
-        source: Where the cluster's observations come from, and how they are read.
-        rules: The package with the rules that read what only this source reports; None if there are no such rules.
-        adviser: Supplies the commands and links of advice, and explains the cluster's measurements.
-        failures: What the user reads if a connection fails.
-        choice: The source's entry in the Connect dialog; None for no entry.
+        source: The source that produces and parses the cluster's observations.
+        rules: The package of source-specific diagnostic rules, if any.
+        adviser: Supplies troubleshooting commands and links, and explains the cluster's metrics.
+        failures: User-facing messages for connection failures.
+        choice: The source's entry in the Connect dialog, if any.
     """
 
     source: Source
@@ -31,7 +31,7 @@ class Plugin:
 
 
 def register(plugin: Plugin) -> None:
-    """Add a plugin to the global registries of the core. Registering a plugin again changes nothing."""
+    """Add a plugin to the global registries. Registering it again has no effect."""
     add_source(plugin.source)
     ADVISERS[plugin.source.name] = plugin.adviser
     if plugin.rules is not None:

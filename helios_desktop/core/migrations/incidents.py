@@ -11,7 +11,7 @@ from helios_desktop.core.model.formatting import length_text
 from helios_protocol.timestamps import NS
 
 _MAX_COPIED_BYTES: Final = 1_000_000
-"""Each member gets a copy of the cause and the detail. A manipulated file could fill the memory with them."""
+"""Limit on the total size of the fields copied to each member's fault, so a malicious file cannot exhaust memory."""
 _FAULT_FIELDS: Final = (
     "cause",
     "since_ns",
@@ -30,7 +30,7 @@ _Natural = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 
 class _OldIncident(Struct):
-    """The fields that have no counterpart of the same name."""
+    """Legacy incident fields that do not map directly to the current format."""
 
     since_ns: _Natural
     phrases: tuple[str, str]
@@ -44,10 +44,10 @@ class _OldIncident(Struct):
 
 
 def upgrade_fact(stored: SerializedBody) -> SerializedBody:
-    """Convert an event's body to the current format. Event rows have no fold version, so every step runs.
+    """Convert an event's body to the current format. Event rows are not versioned, so every step runs.
 
     Raises:
-        msgspec.MsgspecError: The JSON is damaged, or has an unknown structure.
+        msgspec.MsgspecError: The JSON is corrupt or has an unknown structure.
     """
     if stored.type != "Incident":
         return stored
@@ -58,7 +58,7 @@ def upgrade_fact(stored: SerializedBody) -> SerializedBody:
 
 
 def split_into_faults(stored: JsonObject) -> None:
-    """Convert an incident with a single cause, and only its longest outage, to one fault per member.
+    """Convert a legacy incident (a single cause and only the longest outage) to one fault per member.
 
     Raises:
         msgspec.ValidationError: The old incident is invalid or too large.

@@ -50,10 +50,10 @@ def upgrade_state(stored: bytes, fold_version: int | None) -> bytes:
 
     Args:
         stored: The state as uncompressed JSON.
-        fold_version: The `FOLD_VERSION` that wrote the state; None if unknown.
+        fold_version: The `FOLD_VERSION` that wrote the state, or None if unknown.
 
     Raises:
-        msgspec.MsgspecError: The JSON is damaged, or has an unknown structure.
+        msgspec.MsgspecError: The JSON is corrupt or has an unknown structure.
     """
     state = msgspec.json.decode(stored, type=JsonObject)
     apply_steps(STEPS, state, fold_version)
@@ -142,7 +142,7 @@ def _add_new_topics(state: JsonObject) -> None:
 
 
 STEPS: Final[tuple[Step[JsonObject], ...]] = (
-    # Release 0.2.0 wrote fold version 45.
+    # Release 0.2.0 wrote `FOLD_VERSION` 45.
     Step(71, _add_capabilities),
     Step(71, _group_observer_fields),
     Step(71, _split_open_incidents),

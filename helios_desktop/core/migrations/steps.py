@@ -1,4 +1,4 @@
-"""Migration steps, and their selection by fold version."""
+"""Define migration steps and apply those that a stored `FOLD_VERSION` requires."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -15,8 +15,8 @@ class Step(Generic[T]):
     """One change to a stored format.
 
     Attributes:
-        version: The first `FOLD_VERSION` that always wrote the new format; None if any version may need the step.
-        upgrade: Converts decoded data in place. It must leave data unchanged that is already in this or a later format.
+        version: The first `FOLD_VERSION` that always wrote the new format, or None if any version may need the step.
+        upgrade: Converts decoded data in place. Must be a no-op for data that is already in this or a later format.
     """
 
     version: int | None

@@ -1,1 +1,1 @@
-"""Plain values that all layers share: observations, reports, events, health and incidents, and their formatting."""
+"""Data types shared by all layers (observations, reports, events, health, incidents) and their formatting."""

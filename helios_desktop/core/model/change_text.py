@@ -1,4 +1,4 @@
-"""Changes as the timeline words them."""
+"""Format change events as timeline messages."""
 
 import re
 from typing import Final
@@ -33,17 +33,17 @@ _ADDED_WORDS: Final = {
     "node_reachable": "was",
     "status_resumed": "reported",
 }
-"""A sentence adds these words to the summary, which is what a journal's full-text index has.
+"""Words that appear in an event's timeline message but not in its indexed summary, by event type.
 
-Only the types that the timeline looks up in that index are listed.
+Only covers the types that the timeline looks up in the journal's full-text index.
 """
 _PEER_CHANGES: Final = {"added": "to the cluster", "removed": "from the cluster", "promoted": "to a voter"}
 _LEADING_ADDRESS: Final = re.compile(r"^\S+:\d+: ")
-"""A network error begins with the host and port, but its row has already named the server."""
+"""The `host:port: ` prefix of a network error, which is redundant because the row already names the server."""
 
 
 def was_leader_already(event: Event) -> bool:
-    """Return whether this event names the first leader, whose election was not seen."""
+    """Return whether the event reports the initial leader, whose election was not observed."""
     return isinstance(event.body, LeaderChange) and event.body.old_leader is None and event.after_ns is None
 
 
@@ -60,7 +60,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
         case Snapshot(index=int(index)):
             size = "" if body.size_bytes is None else f": {size_text(body.size_bytes)}"
             took = "" if body.duration_ms is None else f" in {latency_text(body.duration_ms)}"
-            return f"{subject} took a snapshot", f"at index {index}{size}{took}"  # as it is searched for
+            return f"{subject} took a snapshot", f"at index {index}{size}{took}"  # ungrouped digits, for searching
         case StateChange() if body.new_state:
             return _in_term(f"{subject} became {body.new_state.lower()}", body.term)
         case LeaderLost():
@@ -69,7 +69,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             what = f"{body.peer_id or subject} was {body.event_type} {_PEER_CHANGES[body.event_type]}"
             return what, f"(address {body.peer_address})" if body.peer_address else ""
         case NodeRestarted():
-            # The row has the time of the report that showed it.
+            # The row is timestamped with the report that revealed the restart.
             earlier = f"{age_text(body.new_uptime_ns)} earlier, " if body.new_uptime_ns >= 2 * NS else ""
             return f"{subject} restarted", f"{earlier}after an uptime of at least {age_text(body.old_uptime_ns)}"
         case _:
@@ -107,14 +107,14 @@ def _in_term(what: str, term: int | None) -> tuple[str, str]:
 
 
 def subject_of(event: Event) -> str:
-    """Return the node that an event is about, otherwise the server that reported it."""
+    """Return the node that an event refers to, falling back to the server that reported it."""
     if event.type in ("term_change", "subscription", "monitor_suspended", *OTHER_CLUSTER):
-        return event.node  # it does not matter whose message showed these
+        return event.node  # the reporting server is irrelevant for these types
     return event.node or event.observer
 
 
 def is_worded_with(event_type: str, token: str) -> bool:
-    """Return whether a search token begins a word that `change_sentence` can add to the summary of such an event."""
+    """Return whether `token` is a prefix of a word that `change_sentence` may add to this event type's summary."""
     words = _ADDED_WORDS.get(event_type, "") if event_type in EVENT_TYPES else "sent the unknown type"
     return any(word.startswith(token) for word in words.split())
 

@@ -1,21 +1,22 @@
-"""zlib with a limit: nothing inflates to more than `MAX_RATIO` times its size, so a small file cannot fill the memory.
+"""zlib compression with protection against decompression bombs.
 
-Data that compresses better is padded with zeros, which zlib ignores after the end of a stream.
+A stream may expand to at most `MAX_RATIO` times its size. Data that compresses better is padded with trailing zeros,
+which zlib ignores.
 """
 
 import zlib
 from typing import Final
 
 MAX_RATIO: Final = 50
-"""The messages of a healthy cluster compress about 20 times. zlib itself allows more than 1000."""
+"""Maximum compression ratio. Messages from a healthy cluster compress about 20:1; zlib can exceed 1000:1."""
 MAX_BYTES: Final = 128 * 1024 * 1024
-"""This is the limit for any one value. A frame has at most 16 MiB, and JSON can escape one byte as six."""
+"""Maximum decompressed size of a value. A frame is at most 16 MiB, and JSON escaping can turn one byte into six."""
 
 
 def compress(data: bytes, level: int = zlib.Z_DEFAULT_COMPRESSION) -> bytes:
-    """Return a zlib stream that `decompress` accepts.
+    """Compress `data` into a zlib stream that `decompress` accepts.
 
-    `level` is zlib's: from 1 (fastest) to 9 (smallest), or 0 for no compression.
+    `level` ranges from 1 (fastest) to 9 (smallest); 0 disables compression.
     """
     return pad(zlib.compress(data, level), len(data))
 
@@ -31,7 +32,7 @@ def pad(stream: bytes, original_bytes: int) -> bytes:
 
 
 def decompress(stream: bytes, max_bytes: int = MAX_BYTES) -> bytes:
-    """Return the original bytes of a zlib stream from `compress` or `pad`.
+    """Decompress a zlib stream produced by `compress` or `pad`.
 
     Raises:
         zlib.error: The stream is invalid or truncated, or the result would be larger than `max_bytes` or than

@@ -1,6 +1,6 @@
-"""An event: one row of the timeline, received from a server or inferred from several observations.
+"""Timeline events, either received from a server or inferred from observations.
 
-`event_types.py` declares every type with its severity and explanation; `docs/reference/events.md` has their keys.
+See `event_types.py` for each type's severity and explanation, and `docs/reference/events.md` for its JSON keys.
 """
 
 import re
@@ -35,7 +35,7 @@ _PHASE_TEXTS: Final = {
 }
 _CAUSE_TEXTS: Final = {
     Cause.REFUSED: "connection refused",
-    Cause.BAD_CREDENTIALS: "no valid login",  # also if none was sent
+    Cause.BAD_CREDENTIALS: "no valid login",  # includes missing credentials
     Cause.NOT_HELIOS: "unexpected response",
     Cause.NOT_ADMIN: "access denied",
     Cause.SERVER_CLOSED: "closed by the server",
@@ -45,14 +45,14 @@ _CAUSE_TEXTS: Final = {
 
 
 class ConnectionEvent(Struct, frozen=True, gc=False):
-    """The body of `connection` and `connection_*`: the monitor's connection entered another phase.
+    """Body of `connection` and `connection_*` events, emitted when the monitor's connection changes phase.
 
     Attributes:
         phase: The new phase.
-        cause: Why the phase changed.
-        detail: The error of the system or the server, or "".
-        attempt: How many attempts have failed in a row.
-        retry_at_ns: When the next attempt is due; None if none is scheduled.
+        cause: The reason for the change.
+        detail: The OS or server error message, or "".
+        attempt: The number of consecutive failed attempts.
+        retry_at_ns: The time of the next attempt, or None if no retry is scheduled.
     """
 
     phase: Phase
@@ -62,7 +62,7 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
     retry_at_ns: EpochNs | None
 
     def summary(self, _event_type: str) -> str:
-        """Return the new phase in words, such as `retrying (attempt 2)`, followed by `reason` if there is one."""
+        """Describe the new phase, such as `retrying (attempt 2)`, followed by the `reason`, if any."""
         text = _PHASE_TEXTS.get(self.phase, self.phase.value)
         if self.phase is Phase.BACKOFF and self.attempt:
             text += f" (attempt {self.attempt})"
@@ -70,11 +70,11 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
 
     @property
     def reason(self) -> str:
-        """The cause and its detail, as a phrase; "" if there are none."""
+        """The cause and error detail formatted as a phrase, or "" if there is neither."""
         cause = "" if self.cause is Cause.ASKED else _CAUSE_TEXTS.get(self.cause, self.cause.value.replace("_", " "))
         if not self.detail:
             return cause
-        # The message of the system often contains the cause already.
+        # The OS error message often includes the cause already.
         return self.detail if cause in self.detail.lower() else f"{cause} ({self.detail})"
 
     def record(self) -> dict[str, object]:
@@ -89,17 +89,18 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
 
 
 class Gap(Struct, frozen=True, gc=False):
-    """`gap`: a period in which data is missing, or may be. It is also part of the state while it lasts.
+    """A period in which data is or may be missing.
 
-    As the body of a `subscription` event, it is the period in which a topic is turned off.
+    Used as the body of `gap` events, and stored in the cluster state while ongoing. In a `subscription` event, it is
+    the period during which a topic is turned off.
 
     Attributes:
-        observer: The server whose data is missing; "" for all servers.
-        cause: "disconnected", "lost", "topic_off", or "unwatched" if all watched nodes have left the cluster.
-        until_ns: The end; None while the gap lasts.
-        topic: The missing topic; None if all topics are missing.
-        lost: How many messages are missing; None if unknown. After a reconnect, 0 means that the gateway sent all of
-            them later.
+        observer: The server whose data is missing, or "" for all servers.
+        cause: "disconnected", "lost", "topic_off", or "unwatched" if all monitored nodes have left the cluster.
+        until_ns: The end time, or None while the gap is ongoing.
+        topic: The missing topic, or None if all topics are missing.
+        lost: The number of missed messages, or None if unknown. After a reconnect, 0 means that the gateway replayed
+            them all.
     """
 
     observer: str
@@ -110,7 +111,7 @@ class Gap(Struct, frozen=True, gc=False):
     lost: int | None = None
 
     def summary(self, event_type: str) -> str:
-        """Return a line like `no connection for 12.4 s`; for a `subscription` event, the topic turned off or on."""
+        """Describe the gap (`no connection for 12.4 s`) or, for a `subscription` event, the toggled topic."""
         if event_type == "subscription" and self.topic is not None:
             return f"Subscription turned {'off' if self.until_ns is None else 'on'}: {SUBSCRIPTIONS[self.topic].name}"
         length = "" if self.until_ns is None else duration_text(self.until_ns - self.since_ns)
@@ -139,12 +140,12 @@ class Gap(Struct, frozen=True, gc=False):
 
 
 class LeaderChange(Struct, frozen=True, gc=False):
-    """The body of a `leader_change` event: another node is leader, or the same node in a later term.
+    """Body of a `leader_change` event, emitted when a node is elected or re-elected leader.
 
     Attributes:
-        old_leader: The id of the previous leader; None if no leader was known.
-        new_leader: The id of the new leader.
-        term: The new leader's term; None if unknown.
+        old_leader: The previous leader's ID, or None if no leader was known.
+        new_leader: The new leader's ID.
+        term: The new leader's term, or None if unknown.
     """
 
     old_leader: str | None
@@ -164,12 +165,12 @@ class LeaderChange(Struct, frozen=True, gc=False):
 
 
 class LeaderLost(Struct, frozen=True, gc=False):
-    """The body of a `leader_lost` event: no reachable node is leader.
+    """Body of a `leader_lost` event, emitted when no reachable node is the leader.
 
     Attributes:
-        leader: The id of the former leader.
-        term: The former leader's term; None if unknown.
-        reason: Why that node no longer counts as the leader, as a phrase.
+        leader: The former leader's ID.
+        term: The former leader's term, or None if unknown.
+        reason: A phrase explaining why the node is no longer considered the leader.
     """
 
     leader: str
@@ -181,12 +182,12 @@ class LeaderLost(Struct, frozen=True, gc=False):
         return _with_term(f"{self.leader} lost leadership", self.term) + f": {self.reason}"
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `leader` (the former leader's id), `term` and `reason`."""
+        """Return a JSON object with `leader` (the former leader's ID), `term` and `reason`."""
         return {"leader": self.leader, "term": self.term, "reason": self.reason}
 
 
 class TermChange(Struct, frozen=True, gc=False):
-    """`term_change`: the highest known term of the cluster rose."""
+    """Body of a `term_change` event, emitted when the cluster's highest known term increases."""
 
     old_term: int
     new_term: int
@@ -201,14 +202,14 @@ class TermChange(Struct, frozen=True, gc=False):
 
 
 class NodeReach(Struct, frozen=True, gc=False):
-    """The body of the events `node_unreachable`, `node_reachable`, `status_timeout` and `status_resumed`.
+    """Body of `node_unreachable`, `node_reachable`, `status_timeout` and `status_resumed` events.
 
     Attributes:
-        node_id: The node that was lost, or is back.
-        reason: The evidence as a phrase, such as `no status for 12 s`; "" for none.
-        since_ns: When the node was found to be lost; for `status_*`, when its last status before the silence arrived;
-            None if unknown. The events of a loss and of its end have the same value.
-        is_stopped: Only for `node_unreachable`: the node's process is known to have ended.
+        node_id: The node that was lost or has recovered.
+        reason: A phrase describing the evidence, such as `no status for 12 s`, or "".
+        since_ns: The time the loss was detected or, for `status_*`, the arrival time of the last status before the
+            timeout. None if unknown. A loss event and its recovery event have the same value.
+        is_stopped: Whether the node's process is known to have exited. Only set for `node_unreachable`.
     """
 
     node_id: str
@@ -240,7 +241,7 @@ class NodeReach(Struct, frozen=True, gc=False):
 
 
 class NodeRestarted(Struct, frozen=True, gc=False):
-    """The body of a `node_restarted` event: a node's uptime fell from `old_uptime_ns` to `new_uptime_ns`."""
+    """Body of a `node_restarted` event, emitted when a node's uptime decreases."""
 
     node_id: str
     old_uptime_ns: DurationNs
@@ -262,9 +263,9 @@ class NodeRestarted(Struct, frozen=True, gc=False):
 
 
 class NodeCrashed(Struct, frozen=True, gc=False):
-    """`node_crashed`: the gateway counts one more crash, which it found when the process started again.
+    """Body of a `node_crashed` event, emitted when the gateway's crash counter increases.
 
-    `old_crashes` and `new_crashes` are the node's total number of crashes before and after.
+    The gateway detects a crash at the next startup. `old_crashes` and `new_crashes` are cumulative counts.
     """
 
     node_id: str
@@ -283,7 +284,7 @@ class NodeCrashed(Struct, frozen=True, gc=False):
 
 
 class ClusterReset(Struct, frozen=True, gc=False):
-    """`cluster_reset`: the members have the same names as before, but a lower term."""
+    """Body of a `cluster_reset` event, emitted when members with the same names report a lower term than before."""
 
     old_term: int
     new_term: int
@@ -291,7 +292,7 @@ class ClusterReset(Struct, frozen=True, gc=False):
     new_commit_index: int
 
     def summary(self, _event_type: str) -> str:
-        """Return a warning that the cluster may have been replaced or restored, with the figures that fell."""
+        """Return a warning that the cluster may have been replaced or restored, citing the values that decreased."""
         text = f"this may be another cluster, or a restored one: the term fell from {self.old_term} to {self.new_term}"
         indices = f", and the commit index from {self.old_commit_index} to {self.new_commit_index}"
         return text + indices if self.new_commit_index < self.old_commit_index else text
@@ -302,13 +303,13 @@ class ClusterReset(Struct, frozen=True, gc=False):
 
 
 class OtherCluster(Struct, frozen=True, gc=False):
-    """`unknown_members` and `simulation_began`: the addresses no longer lead to the known members."""
+    """Body of `unknown_members` and `simulation_began` events, emitted when a different cluster seems to respond."""
 
     members: tuple[str, ...] = ()
     is_simulated: bool = False
 
     def summary(self, _event_type: str) -> str:
-        """Return a warning with the new members, or that they are simulated."""
+        """Return a warning that lists the unknown members or says that a demo server is responding."""
         if self.is_simulated:
             return "a demo server responds in place of the cluster: its messages are simulated, and raise no alert"
         return f"this may be another cluster: it has {members_text(sorted_names(self.members))}, all of them unknown"
@@ -319,17 +320,19 @@ class OtherCluster(Struct, frozen=True, gc=False):
 
 
 class LatencyRise(Struct, frozen=True, gc=False):
-    """`latency_rise` and `latency_rise_ended`: the latency that a server reports is far above its usual one.
+    """Body of `latency_rise` and `latency_rise_ended` events, which mark the start and end of a latency spike.
 
     Attributes:
-        node_id: Who reported it, which need not be who is slow.
-        rpc: The kind of RPC, as the server names it; "" for the mix of all kinds.
-        peak_ms: The highest average so far, or mean between two messages if the averages are totals.
-        usual_ms: The median before the rise.
-        since_ns: When the first high value arrived.
-        until_ns: When the first usual value arrived, or else the last high one; None while it lasts.
-        is_end_seen: False if the reports ended while the latency was high.
-        peer: The follower that the RPCs went to; "" for all. With a peer, the values are medians instead of averages.
+        node_id: The reporting node, which is not necessarily the slow one.
+        rpc: The RPC type as named by the server, or "" for all types combined.
+        peak_ms: The highest average so far. If the server's averages are cumulative, the highest mean between two
+            consecutive messages.
+        usual_ms: The median before the spike.
+        since_ns: The arrival time of the first high value.
+        until_ns: The arrival time of the first normal value or, failing that, the last high value. None while the spike
+            is ongoing.
+        is_end_seen: False if reports stopped while the latency was high.
+        peer: The target follower, or "" for all. Per-peer values are medians instead of averages.
     """
 
     node_id: str
@@ -342,7 +345,7 @@ class LatencyRise(Struct, frozen=True, gc=False):
     peer: str = ""
 
     def summary(self, _event_type: str) -> str:
-        """Return a line with the peak and the usual latency while the rise lasts, and afterwards how the rise ended."""
+        """Describe the peak and baseline latency of an ongoing spike, or how a finished spike ended."""
         if self.peer:
             what = f"Median latency from {self.node_id} to {self.peer}"
         else:
@@ -366,7 +369,7 @@ class LatencyRise(Struct, frozen=True, gc=False):
 
 
 class MonitorSuspended(Struct, frozen=True, gc=False):
-    """The body of a `monitor_suspended` event: this machine was asleep, or the program was frozen.
+    """Body of a `monitor_suspended` event, emitted after the host slept or the process was frozen.
 
     Nothing was observed from `since_ns` to `until_ns`.
     """
@@ -404,21 +407,22 @@ _CHANGES: Final = (StateChange, LeaderChange, TermChange, PeerChange, Snapshot)
 
 
 class Event(Struct, frozen=True, gc=False):
-    """Something that a server reported, or that was inferred from observations.
+    """A timeline event, either reported by a server or inferred from observations.
 
     Attributes:
-        type: The type as received; `malformed` for a frame that is not a message; otherwise one of our own types.
-        at_ns: When the observation that showed the event was received, in nanoseconds since the epoch.
-        timestamp: The server's own timestamp text; "" if there is none.
+        type: The received message type, `malformed` for an unparsable frame, or a type defined by the monitor.
+        at_ns: The time the triggering observation was received, in nanoseconds since the epoch.
+        timestamp: The server's timestamp string, or "".
         observer: The gateway that reported the event.
-        node: The node that the event is about; "" for the cluster or the connection.
-        body: The details, whose class depends on `type`.
-        observation: The server's report of the event, otherwise the observation that showed it, with the raw text.
+        node: The affected node, or "" for cluster and connection events.
+        body: The payload, whose class depends on `type`.
+        observation: The server's report of the event, or else the triggering observation. Includes the raw text.
         evidence: For an inferred event, the last observation with the old state and the first with the new state,
             oldest first. For a pushed event, the observations that completed it.
-        after_ns: An inferred event happened after this time and until `at_ns`; None if there is no earliest time.
-        completes: The earlier event about the same change, which this event replaces.
-        is_pushed: Whether a server reported the event, perhaps after it had been inferred.
+        after_ns: The exclusive lower bound on when an inferred event occurred (`at_ns` is the upper bound), or None if
+            unbounded.
+        completes: An earlier event for the same change, which this event supersedes.
+        is_pushed: Whether a server reported the event, possibly after it had been inferred.
     """
 
     type: str
@@ -435,19 +439,19 @@ class Event(Struct, frozen=True, gc=False):
 
     @property
     def is_derived(self) -> bool:
-        """Whether the event was inferred, and no server reported it."""
+        """Whether the event was inferred rather than reported by a server."""
         return bool(self.evidence) and not self.is_pushed
 
     @property
     def follows_gap(self) -> bool:
-        """Whether a change was not observed when it happened, so that it is only known to have happened by `at_ns`."""
+        """Whether the change occurred during a monitoring gap, so that `at_ns` is only an upper bound on its time."""
         if not (self.is_derived and isinstance(self.body, _CHANGES)) or self.after_ns == self.at_ns:
             return False
 
         own_evidence = [report for report in self.evidence if report.observer == self.observation.observer]
         after_ns = own_evidence[-2].received_ns if len(own_evidence) > 1 else self.after_ns
         if isinstance(self.body, LeaderChange) and (self.body.old_leader is None or after_ns is None):
-            return self.body.old_leader is not None  # the first leader is no change
+            return self.body.old_leader is not None  # the initial leader does not count as a change
 
         has_reconnected = len({report.epoch for report in own_evidence}) > 1
         unobserved_ns = self.at_ns - after_ns if after_ns else 0
@@ -460,27 +464,27 @@ class Event(Struct, frozen=True, gc=False):
 
 
 _FACT_TYPES: Final = {fact.__name__: fact for fact in (*Body.__subclasses__(), *get_args(Fact)) if fact is not Body}
-"""Recordings contain these names: if a class is renamed, their format changes."""
+"""Event body classes by name. The names are stored in recordings, so renaming a class changes the file format."""
 _encode: Final = msgspec.json.Encoder().encode
 
 
 class SerializedBody(Struct, frozen=True, gc=False):
-    """An event's body as `store_fact` encodes it: its class name (`type`, such as `Gap`) and its JSON (`body`)."""
+    """Event body serialized as a class name (`type`, such as `Gap`) and JSON (`body`)."""
 
     type: str
     body: msgspec.Raw
 
 
 def store_fact(fact: Fact) -> SerializedBody:
-    """Encode an event's body as its class name and its JSON, which `restore_fact` decodes."""
+    """Serialize an event body as its class name and JSON. See `restore_fact` for the inverse."""
     return SerializedBody(type(fact).__name__, msgspec.Raw(_encode(fact)))
 
 
 def restore_fact(stored: SerializedBody) -> Fact:
-    """Decode an event's body that `store_fact` has encoded.
+    """Deserialize an event body produced by `store_fact`.
 
     Raises:
-        msgspec.MsgspecError: The JSON is damaged, or the body's type is unknown to this version.
+        msgspec.MsgspecError: The JSON is corrupt, or the body's type is unknown to this version.
     """
     known: Any = _FACT_TYPES.get(stored.type)
     if known is None:
@@ -491,12 +495,12 @@ def restore_fact(stored: SerializedBody) -> Fact:
 
 BY_THEN: Final = "(by this time)"
 MAX_CHARACTERS: Final = 300
-_MAX_SCANNED_CHARACTERS: Final = 10 * MAX_CHARACTERS  # a frame can have millions of characters
+_MAX_SCANNED_CHARACTERS: Final = 10 * MAX_CHARACTERS  # a frame may contain millions of characters
 _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]+")
 
 
 def summary(event: Event) -> str:
-    """Return the summary of the event's body, made safe by `sanitize_line` and cut to `MAX_CHARACTERS`.
+    """Return a sanitized one-line summary of the event, truncated to `MAX_CHARACTERS`.
 
     `(by this time)` is appended if `event.follows_gap`.
     """
@@ -505,29 +509,28 @@ def summary(event: Event) -> str:
 
 
 def fact_summary(event: Event) -> str:
-    """Return the line about an event's body, which is not sanitized for display."""
+    """Return the unsanitized summary of an event's body."""
     return message_summary(event.body) if isinstance(event.body, Body) else event.body.summary(event.type)
 
 
 def sanitize_line(text: str, most: int = MAX_CHARACTERS) -> str:
-    """Make an untrusted text safe to show in one line.
+    """Sanitize and truncate untrusted text for single-line display.
 
     Args:
-        text: Any text. Each run of spaces, control characters and direction marks becomes one space.
-        most: The maximum length of the result, including the `…` that ends a shortened text.
+        text: The input. Runs of spaces, control characters and bidi marks are collapsed into a single space.
+        most: The maximum length of the result, including the trailing `…` if it is truncated.
     """
     text = _SPACES_AND_CONTROLS.sub(" ", text[:_MAX_SCANNED_CHARACTERS]).strip()
     return text if len(text) <= most else text[: most - 1] + "…"
 
 
 class RecordedObservation(Struct, frozen=True, gc=False):
-    """An observation with its events, as `ClusterProjection.apply` returns it.
+    """An observation and its resulting events, as returned by `ClusterProjection.apply`.
 
     Attributes:
         observation: The observation that was applied.
-        events: The events that follow from the observation; can be empty.
-        numbers: The number of each event in the event log, in the same order. An event that completes a dropped event
-            has `NOT_KEPT` (-1).
+        events: The resulting events, if any.
+        numbers: Each event's number in the event log, or `NOT_KEPT` (-1) if it supersedes an evicted event.
     """
 
     observation: Observation

@@ -1,4 +1,4 @@
-"""How much memory events use, and a store that keeps them within a budget. The journal has all of them."""
+"""Memory-bounded event cache and event size estimates. Evicted events remain available in the journal."""
 
 import sys
 from collections import Counter, OrderedDict, defaultdict
@@ -12,19 +12,19 @@ from helios_desktop.core.model.incident import Incident
 from helios_protocol.messages import CustomMetrics, Metric, Status
 
 MAX_BYTES: Final = 16 * 1024 * 1024
-"""This is the usual budget of anything that keeps events."""
+"""Default memory budget for an event cache."""
 _EVENT_BYTES: Final = 600
 _METRIC_BYTES: Final = 320
 _LABEL_BYTES: Final = 150
 _NUMBER_BYTES: Final = 32
-"""CPython needs this much memory for each such object, apart from the characters of its texts."""
+"""Approximate per-object overhead in CPython, excluding string contents."""
 _LARGE_BYTES: Final = 64 * 1024
 
 _Group = tuple[str, bool]
 
 
 def metric_bytes(name: str, metric: Metric) -> int:
-    """Estimate the memory that a custom metric and its `name` use, in bytes."""
+    """Estimate the memory usage of a custom metric and its name, in bytes."""
     size = _METRIC_BYTES + len(name) + len(metric.type) + len(metric.help)
     size += len(metric.name or "") + len(metric.created_at or "") + len(metric.updated_at or "")
     if metric.labels:
@@ -33,7 +33,7 @@ def metric_bytes(name: str, metric: Metric) -> int:
 
 
 def metrics_bytes(body: Fact) -> int:
-    """Estimate the memory of the custom metrics in a `Status` or `CustomMetrics`, in bytes; 0 for any other body."""
+    """Estimate the memory usage of a body's custom metrics, in bytes. Return 0 if it has none."""
     if type(body) is CustomMetrics:
         metrics = body.metrics
     elif type(body) is Status and body.custom_metrics is not None:
@@ -44,7 +44,7 @@ def metrics_bytes(body: Fact) -> int:
 
 
 def event_bytes(event: Event) -> int:
-    """Return about how much memory an event uses, if it shares nothing with others."""
+    """Estimate an event's memory usage in bytes, assuming it shares no data with other events."""
     size = _EVENT_BYTES + 2 * sys.getsizeof(event.observation.text) + metrics_bytes(event.body)
     for seen in event.evidence:
         size += 0 if seen is event.observation else sys.getsizeof(seen.text)
@@ -54,13 +54,13 @@ def event_bytes(event: Event) -> int:
 
 
 class EventCache:
-    """Keeps events by their numbers in the event log, within `max_bytes` of memory as estimated by `event_bytes`.
+    """Cache of events keyed by event number, limited to `max_bytes` as estimated by `event_bytes`.
 
-    To make room, the type that uses the most memory loses its oldest event, and large events count as a type of their
-    own. So a flood displaces only itself, and rare events stay.
+    When full, it evicts the oldest event of the type that uses the most memory, counting large events as a separate
+    type. This prevents a flood of one type from evicting rare events.
 
     Attributes:
-        dropped_until: One more than the highest number that was dropped to make room; 0 if none was dropped.
+        dropped_until: One past the highest evicted event number, or 0 if nothing has been evicted.
     """
 
     def __init__(self, max_bytes: int = MAX_BYTES) -> None:
@@ -74,23 +74,23 @@ class EventCache:
         return len(self._events)
 
     def numbers(self) -> list[int]:
-        """Return the numbers of the kept events, in no order."""
+        """Return the numbers of all cached events, in arbitrary order."""
         return list(self._events)
 
     def of_types(self, types: Container[str]) -> list[int]:
-        """Return the numbers of the kept events of these types and of all unknown types, in ascending order."""
+        """Return the sorted numbers of cached events whose type is in `types` or is unknown."""
         groups = (sizes for (name, _is_large), sizes in self._sizes.items() if not name or name in types)
         return sorted(chain.from_iterable(groups))
 
     def get(self, number: int) -> Event | None:
-        """Return the event that was `put` under `number`; None if it is not kept."""
+        """Return the event with this number, or None if it is not cached."""
         found = self._events.get(number)
         return None if found is None else found[0]
 
     def put(self, number: int, event: Event) -> None:
-        """Store an event under its `number` in the event log, replacing any event with that number.
+        """Store an event under its number, replacing any existing entry.
 
-        Events are then dropped until the rest fits in the constructor's `max_bytes`. This can drop the new event too.
+        Events are then evicted until the cache fits its budget, possibly including the new event.
         """
         self.pop(number)
         size = event_bytes(event)
@@ -105,7 +105,7 @@ class EventCache:
             self.dropped_until = max(self.dropped_until, oldest + 1)
 
     def pop(self, number: int) -> Event | None:
-        """Remove the event that was `put` under `number`, and return it; None if it is not kept."""
+        """Remove and return the event with this number, or return None if it is not cached."""
         if number not in self._events:
             return None
         event, group = self._events.pop(number)

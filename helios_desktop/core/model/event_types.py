@@ -1,7 +1,7 @@
-"""Every type of event, including messages: its name, its severity, and what it means in Raft.
+"""Catalog of event and message types, with their severities and explanations.
 
-Sections and figures are those of "In Search of an Understandable Consensus
-Algorithm" (Ongaro and Ousterhout, extended version).
+Section and figure numbers refer to the Raft paper, "In Search of an Understandable Consensus Algorithm"
+(Ongaro and Ousterhout, extended version).
 """
 
 from enum import IntEnum
@@ -10,11 +10,11 @@ from typing import Final
 from msgspec import Struct
 
 OTHER_CLUSTER: Final = frozenset({"cluster_reset", "unknown_members", "simulation_began"})
-"""These events say that the addresses may lead to another cluster than before."""
+"""Event types indicating that the addresses may now point to a different cluster."""
 
 
 class Severity(IntEnum):
-    """How much attention a type of event needs, in ascending order."""
+    """Event severity, in ascending order."""
 
     INFO = 0
     NOTICE = 1
@@ -23,17 +23,16 @@ class Severity(IntEnum):
 
 
 SEVERITY_SYMBOLS: Final = {Severity.INFO: "·", Severity.NOTICE: "◆", Severity.WARNING: "▲", Severity.CRITICAL: "✕"}
-"""The window, the terminal and reports use these signs, so that a severity is never shown by colour alone."""
+"""Symbols used in the GUI, CLI and reports, so that severity is never conveyed by colour alone."""
 
 
 class EventType(Struct, frozen=True):
-    """One type of event.
+    """Metadata for an event type.
 
     Attributes:
         severity: The severity of every event of this type.
-        explanation: What the event means and what to check, for the engineer on call. `{node}` and `{at}` are filled
-            in.
-        synonyms: Other words that people search for, in lower case and separated by spaces. They are never shown.
+        explanation: Help text for the on-call engineer. May contain `{node}` and `{at}` placeholders.
+        synonyms: Additional search keywords, lowercase and space-separated. Never displayed.
     """
 
     severity: Severity
@@ -273,7 +272,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "If this happens again, check the time synchronisation of that machine.",
     ),
 }
-"""These are the event types by name. The messages of the documented API come first, in its order."""
+"""Event types by name. Helios protocol messages come first, in their documented order."""
 _UNKNOWN_TYPE: Final = EventType(
     Severity.NOTICE,
     "A message of a type that this version does not know; it is kept unchanged. "
@@ -281,32 +280,32 @@ _UNKNOWN_TYPE: Final = EventType(
 )
 BEGIN_TYPES: Final = frozenset({"incident", "outage", "incident_noted"})
 INCIDENT_TYPES: Final = BEGIN_TYPES | {"incident_changed", "incident_resolved"}
-"""These events report the beginning, the changes and the end of an incident."""
+"""Event types that report an incident's start, updates and resolution."""
 PERIODIC_LEFT_OUT: Final = "Periodic messages, like status and latency, are left out."
-"""`tail` and the exports say this if they leave out the `PERIODIC_TYPES`."""
+"""Notice shown by `tail` and exports when they omit `PERIODIC_TYPES`."""
 
 
 def severity_of(event_type: str) -> Severity:
-    """Return the severity of an `Event.type` such as "state_change"; a notice for an unknown type."""
+    """Return the severity of an `Event.type` such as "state_change", or NOTICE for an unknown type."""
     return EVENT_TYPES.get(event_type, _UNKNOWN_TYPE).severity
 
 
 def explanation(event_type: str, node: str = "", at: str = "") -> str:
-    """Return a paragraph about what an event means and what to check.
+    """Return a paragraph explaining what an event means and what to check.
 
     Args:
-        event_type: As in `Event.type`. An unknown type gets a general text.
-        node: The node to name; "" for "the node".
-        at: The formatted time to name; "" for "that time".
+        event_type: An `Event.type`. Unknown types get a generic explanation.
+        node: The node name to insert. Defaults to "the node".
+        at: The formatted time to insert. Defaults to "that time".
     """
     paragraph = EVENT_TYPES.get(event_type, _UNKNOWN_TYPE).explanation
     return paragraph.format(node=node or "the node", at=at or "that time")
 
 
 def types_by_synonym(word: str, *, is_prefix: bool) -> list[str]:
-    """Return the names of the event types that have `word`, in lower case, among their `EventType.synonyms`.
+    """Return the names of the event types that list the lowercase `word` as a synonym.
 
-    With `is_prefix`, a synonym that begins with `word` also counts.
+    If `is_prefix` is true, also match synonyms that start with `word`.
     """
 
     def matches(synonym: str) -> bool:

@@ -1,9 +1,9 @@
-"""Formats durations, latencies, sizes, counts and times for people: in the window, the terminal, the page and reports.
+"""Human-readable formatting of durations, latencies, sizes, counts and times.
 
-A no-break space joins a number to its unit, and groups digits. Text for programs (JSON, CSV, pipes, searches) goes
-through `plain_numbers`. An amount that is None or not finite is `UNKNOWN`.
+No-break spaces group digits and join numbers to their units. Pass machine-readable output (JSON, CSV, pipes, searches)
+through `plain_numbers`. None and non-finite values are formatted as `UNKNOWN`.
 
-The formats that programs parse, RFC 3339 and Go durations, are in `timestamps.py`.
+See `timestamps.py` for RFC 3339 timestamps and Go durations.
 """
 
 import math
@@ -37,16 +37,16 @@ _MONTHS: Final = (
     "November",
     "December",
 )
-"""`strftime` would translate the months, because Qt sets the locale of the process."""
+"""English month names. `strftime` would localize them, because Qt sets the process locale."""
 
 
 def plain_numbers(text: str) -> str:
-    """Return the text with ASCII spaces and signs in its numbers, so that `grep "2.0 s"` finds it."""
+    """Replace no-break spaces and minus signs in numbers with ASCII, so that `grep "2.0 s"` matches."""
     return text if text.isascii() else _MINUS_BEFORE_DIGIT.sub("-", _SPACE_AFTER_DIGIT.sub(" ", text))
 
 
 def with_unit(number: str | int, unit: str) -> str:
-    """Return a number and its unit, which no line break separates."""
+    """Join a number and its unit with a no-break space."""
     return f"{number}{NO_BREAK_SPACE}{unit}" if unit else str(number)
 
 
@@ -63,7 +63,7 @@ def split_unit(text: str) -> tuple[str, str]:
 
 
 def count_text(count: int | None, noun: str = "") -> str:
-    """Return a whole number with all its digits, `12 345`, or `12 345 events` for the noun `event`; a dash for None."""
+    """Format an integer with digit grouping and an optional pluralized noun (`12 345 events`), or None as `—`."""
     if count is None:
         return UNKNOWN
     number = f"{count:,}".replace(",", NO_BREAK_SPACE).replace("-", _MINUS)
@@ -71,14 +71,15 @@ def count_text(count: int | None, noun: str = "") -> str:
 
 
 def amount_text(amount: float | None, unit: str = "") -> str:
-    """Format a number like `0.25`, `12.5` or `1 204`, followed by `unit`; `—` for None, NaN and infinity.
+    """Format a number like `0.25`, `12.5` or `1 204`, followed by `unit`.
 
-    The number has up to three significant digits, two below 1, and all its whole digits from 1 000 on.
+    Uses up to three significant digits, or two below 1. Values of 1000 and above keep all integer digits. None, NaN and
+    infinity are formatted as `—`.
     """
     if amount is None or not math.isfinite(amount):
         return UNKNOWN
     size = abs(amount)
-    if size >= 2**65:  # beyond any index, but a server can send it
+    if size >= 2**65:  # larger than any index, but a server may still send it
         number = f"{size:.3g}"
     elif size >= 999.5:
         number = count_text(round(size))
@@ -88,9 +89,10 @@ def amount_text(amount: float | None, unit: str = "") -> str:
 
 
 def sent_number_text(number: float | None) -> str:
-    """Format a number that a server has sent, like `99.96` or `1 204.5`; `—` for None, NaN and infinity.
+    """Format a server-supplied number, like `99.96` or `1 204.5`.
 
-    It keeps six significant digits, and more if it would otherwise read as a whole number that it is not.
+    Uses six significant digits, or more if rounding would make a fraction look like an integer. None, NaN and infinity
+    are formatted as `—`.
     """
     if number is None or not 1e-4 <= abs(number) < 1e6:
         return amount_text(number)
@@ -105,14 +107,14 @@ def short_count_text(count: float) -> str:
 
 
 def latency_text(value_ms: float | None) -> str:
-    """Return a latency like `820 µs`, `1.25 ms` or `1.2 s`; `—` for None."""
+    """Format a latency like `820 µs`, `1.25 ms` or `1.2 s`, or None as `—`."""
     if value_ms is None or value_ms == 0:
         return amount_text(value_ms, "ms")
     return amount_text(value_ms * 1000, "µs") if abs(value_ms) < 0.9995 else _scaled_text(value_ms, ("ms", "s"))
 
 
 def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
-    """Return a size in decimal units, like the tools of databases: `118 MB`; with `of_bytes`, `1.7 of 2.15 GB`."""
+    """Format a size in decimal units, as database tools do: `118 MB`, or `1.7 of 2.15 GB` with `of_bytes`."""
     if of_bytes is None:
         return _scaled_text(size_bytes, _SIZE_UNITS)
     power = _power(max(size_bytes, of_bytes), _SIZE_UNITS)
@@ -122,22 +124,22 @@ def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
 
 
 def bytes_text(amount: float | None, unit: str = "B") -> str:
-    """Format bytes (`unit` "B") or bytes per second ("B/s") in decimal units, like `350 kB/s`; `—` for None."""
+    """Format bytes (`unit` "B") or bytes per second ("B/s") in decimal units, like `350 kB/s`, or None as `—`."""
     return UNKNOWN if amount is None else _scaled_text(amount, _SIZE_UNITS) + unit.removeprefix("B")
 
 
 def rate_text(rate_hz: float | None) -> str:
-    """Return a rate like `12.5 /s`; `—` for None."""
+    """Format a rate like `12.5 /s`, or None as `—`."""
     return amount_text(rate_hz, "/s")
 
 
 def share_text(percent: float | None) -> str:
-    """Return a percentage (0 to 100) with two significant digits, like `82 %` or `0.5 %`; `—` for None."""
+    """Format a percentage (0 to 100) to two significant digits, like `82 %` or `0.5 %`, or None as `—`."""
     return amount_text(None if percent is None else two_digits(percent), "%")
 
 
 def signed_text(text: Callable[[float], str], difference: float) -> str:
-    """Return a difference with its sign: `+12 ms`, `−820 µs`, `0 ms`.
+    """Format a difference with its sign: `+12 ms`, `−820 µs`, `0 ms`.
 
     Args:
         text: Formats the absolute value, such as `latency_text`.
@@ -150,12 +152,12 @@ def signed_text(text: Callable[[float], str], difference: float) -> str:
 
 
 def two_digits(value: float) -> float:
-    """Round to two significant digits, for a text that should not change with every sample."""
+    """Round to two significant digits, so that displayed values do not change with every sample."""
     return float(f"{value:.2g}")
 
 
 def _power(amount: float, units: tuple[str, ...]) -> int:
-    """Return the index of the first unit in which the rounded amount is below 1000, or that of the last unit."""
+    """Return the index of the first unit in which the amount rounds to less than 1000, or else the last index."""
     return next((power for power in range(len(units)) if abs(amount) / 1000**power < 999.5), len(units) - 1)
 
 
@@ -168,9 +170,9 @@ def _scaled_text(amount: float, units: tuple[str, ...]) -> str:
 
 
 def age_text(duration_ns: float) -> str:
-    """Return a duration in whole seconds and at most two units, rounded down: `14 s`, `3 min 5 s`, `2 h`, `4 d 3 h`.
+    """Format a duration in at most two units, rounded down: `14 s`, `3 min 5 s`, `2 h`, `4 d 3 h`.
 
-    It is for ages, countdowns and periods. A negative duration, after a clock was set back, is `0 s`.
+    Intended for ages, countdowns and periods. Negative durations (after a clock is set back) are shown as `0 s`.
     """
     seconds = max(0, int(duration_ns)) // NS
     parts: list[tuple[int, str]] = []
@@ -185,14 +187,15 @@ def age_text(duration_ns: float) -> str:
 
 
 def rough_age_text(duration_ns: float) -> str:
-    """Return a duration in its largest unit only, rounded down: `10 min` instead of `10 min 4 s`."""
+    """Format a duration in its largest unit only, rounded down: `10 min` instead of `10 min 4 s`."""
     return age_text(duration_ns).partition(" ")[0]
 
 
 def length_text(since_ns: EpochNs, until_ns: EpochNs) -> str:
-    """Return the length of a period, like `3 min 5 s`, or below a second like `40 ms`.
+    """Format the length of a period, like `3 min 5 s` or `40 ms`.
 
-    From one second on, both ends are truncated to whole seconds first, so that the length agrees with the times shown.
+    For periods of a second or more, both ends are truncated to whole seconds so that the length is consistent with the
+    displayed times.
     """
     if until_ns - since_ns < NS:
         return duration_text(until_ns - since_ns)
@@ -200,7 +203,7 @@ def length_text(since_ns: EpochNs, until_ns: EpochNs) -> str:
 
 
 def duration_text(duration_ns: float) -> str:
-    """Return a measured duration: `40 ms`, `0.9 s`, `12.4 s`, and from one minute on like `age_text`."""
+    """Format a measured duration like `40 ms`, `0.9 s` or `12.4 s`. Use `age_text` format for a minute or more."""
     if duration_ns <= 0 or duration_ns >= 60 * NS:
         return age_text(duration_ns)
     if duration_ns < 95 * NS_PER_MS:
@@ -210,7 +213,7 @@ def duration_text(duration_ns: float) -> str:
 
 
 def duration_range_text(shortest_ns: int, longest_ns: int | None) -> str:
-    """Return a duration that is only known to be within limits, rounded outwards; "" if nothing is known.
+    """Format the bounds of an uncertain duration, rounded outwards. Return "" if neither bound is known.
 
     Examples are `0.9 to 1.3 s`, `59 to 68 s`, `up to 1.3 s`, and `at least 14 s` without `longest_ns`.
     """
@@ -237,7 +240,7 @@ def duration_range_text(shortest_ns: int, longest_ns: int | None) -> str:
 
 
 class TimeStyle(StrEnum):
-    """The time format of the whole window."""
+    """Application-wide time display format."""
 
     UTC = "utc"
     LOCAL = "local"
@@ -245,72 +248,63 @@ class TimeStyle(StrEnum):
 
 
 Zone = TimeStyle | tzinfo | None
-"""A time zone. None is local time, and so is the relative style if a time cannot be written as an age."""
+"""A time zone. None means local time, as does `TimeStyle.RELATIVE` wherever an absolute time is required."""
 
 
 def clock_style(style: TimeStyle) -> TimeStyle:
-    """Return `LOCAL` for `RELATIVE`, and any other style unchanged. Use it for text in which an age would go stale."""
+    """Map `RELATIVE` to `LOCAL` and leave other styles unchanged, for text in which relative times would go stale."""
     return TimeStyle.LOCAL if style is TimeStyle.RELATIVE else style
 
 
 def zone_of(zone: Zone) -> tzinfo | None:
-    """Return the zone for `datetime.astimezone`; None is local time."""
+    """Convert a `Zone` to a `tzinfo` for `datetime.astimezone`, or to None for local time."""
     if isinstance(zone, TimeStyle):
         return UTC if zone is TimeStyle.UTC else None
     return zone
 
 
 def moment(at_ns: EpochNs, zone: Zone) -> datetime:
-    """Return an aware `datetime`, truncated to microseconds.
-
-    A `zone` of None is local time.
-    """
+    """Convert a timestamp to an aware `datetime` in `zone` (None for local time), truncated to microseconds."""
     at = datetime.fromtimestamp(0, UTC) + timedelta(microseconds=at_ns // 1000)
     try:
         return at.astimezone(zone_of(zone))
     except OSError:
-        return at  # Windows has no local time before 1970
+        return at  # Windows cannot convert times before 1970 to local time
 
 
 def zone_label(zone: Zone, at_ns: EpochNs) -> str:
-    """Return the label beside a time: `UTC`, `UTC+02:00`, or `ago` for relative times.
+    """Return the label shown next to a time: `UTC`, `UTC+02:00`, or `ago` for relative times.
 
-    A `zone` of None is local time.
+    A `zone` of None means local time.
     """
     return "ago" if zone is TimeStyle.RELATIVE else _offset(moment(at_ns, zone), zone)
 
 
 def date_text(at_ns: EpochNs, zone: Zone) -> str:
-    """Return a date like `2026-11-23`.
-
-    A `zone` of None is local time.
-    """
+    """Format a date like `2026-11-23` in `zone` (None for local time)."""
     return f"{moment(at_ns, zone):%Y-%m-%d}"
 
 
 def day_text(at_ns: EpochNs, zone: Zone) -> str:
-    """Return a day like `22 Nov`. A `zone` of None is local time."""
+    """Format a day like `22 Nov` in `zone` (None for local time)."""
     at = moment(at_ns, zone)
     return f"{at.day} {_MONTHS[at.month - 1][:3]}"
 
 
 def minute_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False) -> str:
-    """Return a time in `zone` like `10:31`, or like `22 Nov 10:31` if `with_day`.
-
-    A `zone` of None is local time.
-    """
+    """Format a time like `10:31`, or `22 Nov 10:31` if `with_day`, in `zone` (None for local time)."""
     day = f"{day_text(at_ns, zone)} " if with_day else ""
     return f"{day}{moment(at_ns, zone):%H:%M}{repeated_offset(at_ns, zone)}"
 
 
 def time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
-    """Return a time like `10:31:00` or `10:31:00.123 UTC`.
+    """Format a time like `10:31:00` or `10:31:00.123 UTC`.
 
     Args:
         at_ns: The time.
-        zone: The time zone. None and the relative style are local time.
-        digits: The number of digits after the second, from 0 to 9. The rest is truncated.
-        with_zone: Append the zone. The hour that occurs twice in autumn always has the offset: `02:15:00+01:00`.
+        zone: The time zone. None and `RELATIVE` mean local time.
+        digits: The number of fractional digits, from 0 to 9. The rest is truncated.
+        with_zone: Append the zone. Times that are ambiguous due to DST always include the offset: `02:15:00+01:00`.
     """
     at = moment(at_ns, zone)
     fraction = f".{at_ns % NS:09d}"[: digits + 1] if digits else ""
@@ -318,35 +312,35 @@ def time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0, with_zone: bool = 
 
 
 def date_time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0, with_zone: bool = False) -> str:
-    """Return a date and a time like `2026-11-23 10:31:00`.
+    """Format a date and time like `2026-11-23 10:31:00`.
 
     Args:
         at_ns: The time.
-        zone: The time zone. None and the relative style are local time.
-        digits: The number of digits after the second, from 0 to 9.
+        zone: The time zone. None and `RELATIVE` mean local time.
+        digits: The number of fractional digits, from 0 to 9.
         with_zone: Append the zone, such as `UTC+02:00`.
     """
     return f"{date_text(at_ns, zone)} {time_text(at_ns, zone, digits=digits, with_zone=with_zone)}"
 
 
 def log_time_text(at_ns: EpochNs, zone: Zone, *, digits: int = 0) -> str:
-    """Return `2026-11-23 10:31:00+0100` for a terminal. Without the offset, one hour would occur twice in autumn.
+    """Format a time for the terminal, like `2026-11-23 10:31:00+0100`. The offset avoids DST ambiguity.
 
     Args:
         at_ns: The time.
-        zone: The time zone. None and the relative style are local time.
-        digits: The number of digits after the second, from 0 to 9.
+        zone: The time zone. None and `RELATIVE` mean local time.
+        digits: The number of fractional digits, from 0 to 9.
     """
     text = date_time_text(at_ns, zone, digits=digits, with_zone=True)
     return f"{text.rpartition(' ')[0]}{moment(at_ns, zone):%z}"
 
 
 def row_time_text(at_ns: EpochNs, now_ns: EpochNs, style: Zone) -> str:
-    """Return a short time for a table: `10:31:00`, on another day `22 Nov 10:31`, or an age.
+    """Format a compact time for a table row: `10:31:00` for today, `22 Nov 10:31` for other days, or an age.
 
     Args:
         at_ns: The time.
-        now_ns: The time that defines today, and from which an age is counted.
+        now_ns: The reference time for "today" and for ages.
         style: The time zone (None for local time), or `TimeStyle.RELATIVE` for an age.
     """
     if style is TimeStyle.RELATIVE:
@@ -357,23 +351,23 @@ def row_time_text(at_ns: EpochNs, now_ns: EpochNs, style: Zone) -> str:
 
 
 def interval_text(after_ns: EpochNs, until_ns: EpochNs, zone: Zone) -> str:
-    """Return an interval: `between 10:31:00.123 and 10:31:05.123 UTC`, with dates if they differ.
+    """Format an interval like `between 10:31:00.123 and 10:31:05.123 UTC`, with dates if they differ.
 
-    A `zone` of None is local time.
+    A `zone` of None means local time.
     """
     text = time_text if date_text(after_ns, zone) == date_text(until_ns, zone) else date_time_text
     return f"between {text(after_ns, zone, digits=3)} and {text(until_ns, zone, digits=3, with_zone=True)}"
 
 
 def offset_s(at_ns: EpochNs, zone: Zone) -> int:
-    """Return how many seconds `zone` (None for local time) is ahead of UTC at `at_ns`."""
+    """Return the UTC offset of `zone` (None for local time) at `at_ns`, in seconds."""
     return int((moment(at_ns, zone).utcoffset() or timedelta()).total_seconds())
 
 
 def repeated_offset(at_ns: EpochNs, zone: Zone) -> str:
-    """Return the offset, like `+01:00`, of a time that occurs twice because the clocks go back; otherwise "".
+    """Return the UTC offset, like `+01:00`, if the time is ambiguous due to a DST change, or "" otherwise.
 
-    A `zone` of None is local time.
+    A `zone` of None means local time.
     """
     back_ns = (offset_s(at_ns - DAY_NS, zone) - offset_s(at_ns + DAY_NS, zone)) * NS
     is_repeated = back_ns > 0 and offset_s(at_ns - back_ns, zone) != offset_s(at_ns + back_ns, zone)
@@ -381,28 +375,28 @@ def repeated_offset(at_ns: EpochNs, zone: Zone) -> str:
 
 
 def count_days(zone: Zone, *times_ns: EpochNs) -> int:
-    """Return on how many different calendar days in `zone` the times fall."""
+    """Count the distinct calendar days in `zone` on which the times fall."""
     return len({moment(at_ns, zone).date() for at_ns in times_ns})
 
 
 def point_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False, step_s: float = 1) -> str:
-    """Return a time on a graph: `10:31:00`, `22 Nov 10:31`, or `02:15:00+01:00` in the repeated hour in autumn.
+    """Format a time for a graph: `10:31:00`, `22 Nov 10:31`, or `02:15:00+01:00` if ambiguous due to DST.
 
     Args:
         at_ns: The time.
-        zone: The time zone. None and the relative style are local time.
-        with_day: Begin with the day.
-        step_s: The resolution. From 60 on, seconds are left out; below 1, milliseconds are added.
+        zone: The time zone. None and `RELATIVE` mean local time.
+        with_day: Prepend the day.
+        step_s: The resolution. Seconds are omitted at 60 or more, and milliseconds are added below 1.
     """
     clock = minute_text(at_ns, zone) if step_s >= 60 else time_text(at_ns, zone, digits=0 if step_s >= 1 else 3)
     return (f"{day_text(at_ns, zone)} " if with_day else "") + clock
 
 
 class TimeFormatter:
-    """Formats the times of one report. Its range decides whether times need a date or a UTC offset.
+    """Time formatter for a report, which adds dates and UTC offsets if the report's range requires them.
 
     Args:
-        zone: The time zone; None for local time.
+        zone: The time zone, or None for local time.
         since_ns: The start of the report.
         until_ns: The end of the report.
     """
@@ -423,7 +417,7 @@ class TimeFormatter:
 
     @property
     def zone_name(self) -> str:
-        """`UTC` or `Europe/Berlin (UTC+01:00)`, with both offsets if the clocks change within the range."""
+        """The zone's display name, like `Europe/Berlin (UTC+01:00)`. Shows both offsets across a DST change."""
         first, last = (_offset(self.moment(at_ns)) for at_ns in (self._since_ns, self._until_ns))
         name = "" if self.zone is None else str(self.zone)
         if name == "UTC":
@@ -438,13 +432,13 @@ class TimeFormatter:
         return moment(at_ns, self.zone)
 
     def time(self, at_ns: EpochNs, digits: int = 3) -> str:
-        """Return a time like `12:03:04.120`, with the date if the report's range spans several days.
+        """Format a time like `12:03:04.120`, with the date if the report's range spans several days.
 
-        If the clocks change within the range, each time has its UTC offset, because one hour occurs twice.
+        If the range spans a DST change, the UTC offset is included to avoid ambiguity.
 
         Args:
             at_ns: The time.
-            digits: The number of digits after the second, from 0 to 9.
+            digits: The number of fractional digits, from 0 to 9.
         """
         text = time_text(at_ns, self.zone, digits=digits, with_zone=self._has_offsets)
         return self.moment(at_ns).strftime(self._date) + text
@@ -454,9 +448,9 @@ class TimeFormatter:
         return date_time_text(at_ns, self.zone, digits=3, with_zone=True)
 
     def span(self) -> str:
-        """Return the range as a title: `23 December 2026, 03:10 to 03:26 UTC`.
+        """Format the report's range for a title, like `23 December 2026, 03:10 to 03:26 UTC`.
 
-        If the clocks change within the range, both times have their UTC offset.
+        If the range spans a DST change, both times include their UTC offset.
         """
         first = self.moment(self._since_ns)
         last = self.moment(self._until_ns)
@@ -473,12 +467,12 @@ class TimeFormatter:
         return f"{since} to {end} {_offset(last)}"
 
     def machine(self, at_ns: EpochNs) -> str:
-        """Format a time as RFC 3339, for the `datetime` attribute of HTML."""
+        """Format a time as RFC 3339, for the HTML `datetime` attribute."""
         return self.moment(at_ns).isoformat(timespec="milliseconds")
 
 
 def _offset(at: datetime, zone: Zone = None) -> str:
-    """Return `UTC` or `UTC+02:00`. The window's local time always has an offset, which shows the style."""
+    """Format the offset as `UTC` or `UTC+02:00`. Local time styles show even a zero offset, to differ from UTC."""
     offset = at.strftime("%z")
     is_utc = offset == "+0000" and zone not in (TimeStyle.LOCAL, TimeStyle.RELATIVE)
     return "UTC" if is_utc else f"UTC{offset[:3]}:{offset[3:5]}"

@@ -1,6 +1,7 @@
-"""The one view of a cluster: who leads, who takes part, whether writes work, and what is wrong.
+"""Data types for cluster health: leadership, member reachability, write availability and findings.
 
-`view_context.py` computes it, and the state keeps it. Window, terminal, page, alerts, API and report only print it.
+Health is computed by `cluster/evaluation.py` and stored in the cluster state. All front ends, alerts and reports
+display this same result.
 """
 
 from collections.abc import Mapping
@@ -19,7 +20,11 @@ from helios_protocol.timestamps import DurationNs, EpochNs
 
 
 class Health(StrEnum):
-    """Degraded: writes work, but something needs attention. Critical: writes have stopped, or data may be lost."""
+    """Overall health level.
+
+    DEGRADED means that writes work but something needs attention. CRITICAL means that writes have stopped or data may
+    be lost.
+    """
 
     HEALTHY = "healthy"
     DEGRADED = "degraded"
@@ -28,20 +33,20 @@ class Health(StrEnum):
 
 
 class Writes(StrEnum):
-    """Whether the cluster applies writes. Having a leader does not prove that."""
+    """Write availability of the cluster. Having a leader does not guarantee that writes are applied."""
 
-    WORKING = "working"  # writes were applied just now
-    SLOW = "slow"  # they are applied, but wait or partly fail
-    STOPPED = "stopped"  # proved for the whole cluster
-    IDLE = "idle"  # there is a leader and nothing waits, but no write was seen lately
-    UNKNOWN = "unknown"  # also if the members that respond cannot write, while the others could form a quorum
+    WORKING = "working"  # writes were applied recently
+    SLOW = "slow"  # writes are applied, but are delayed or partly failing
+    STOPPED = "stopped"  # confirmed for the whole cluster
+    IDLE = "idle"  # there is a leader and nothing is pending, but no recent write was observed
+    UNKNOWN = "unknown"  # also used if the responding members cannot write but the rest could form a quorum
 
 
 class Reachability(StrEnum):
-    """Whether a member takes part in the cluster, according to its peers. The monitor may not reach it either way.
+    """A member's reachability from its peers, regardless of whether the monitor can reach it.
 
-    Unreachable: it does not respond to them, or to the monitor if no server reports on its peers. Partitioned: its
-    process is known to run, but is cut off from them.
+    UNREACHABLE means that it does not respond to its peers (or to the monitor, if no server reports peer data).
+    PARTITIONED means that its process is known to be running but is cut off from its peers.
     """
 
     REACHABLE = "reachable"
@@ -54,14 +59,14 @@ LOST: Final = frozenset({Reachability.PARTITIONED, Reachability.UNREACHABLE})
 
 
 class Reason(Struct, frozen=True, gc=False):
-    """One reason for the health of the cluster.
+    """A factor that contributes to the cluster's health status.
 
     Attributes:
-        text: The reason as a sentence.
-        level: The health that follows from the reason; HEALTHY also for a mere note.
-        about: The member that the reason is about; "" for the cluster.
-        evidence: The observation that shows the reason; None if it follows only from missing messages.
-        predicate: For the state of a member, `text` without its subject, such as `does not respond to node1`.
+        text: The user-facing message.
+        level: The implied health level. Informational notes use HEALTHY.
+        about: The affected member, or "" for the cluster.
+        evidence: The supporting observation, or None if the reason is inferred from missing messages.
+        predicate: For a member's state, `text` without its subject, such as `does not respond to node1`.
     """
 
     text: str
@@ -72,29 +77,29 @@ class Reason(Struct, frozen=True, gc=False):
 
     @classmethod
     def of_member(cls, node: str, predicate: str, level: Health, evidence: Observation | None) -> Self:
-        """Return the reason for the state of a member.
+        """Create a reason that describes a member's state.
 
         Args:
             node: The member, which is the subject of the sentence.
             predicate: The rest of the sentence without a full stop, such as `does not respond to node1`.
-            level: The health that follows from the reason.
-            evidence: The observation that shows the reason; None if it follows only from missing messages.
+            level: The implied health level.
+            evidence: The supporting observation, or None if the reason is inferred from missing messages.
         """
         return cls(f"{node} {predicate}.", level, node, evidence, predicate)
 
     @property
     def at_ns(self) -> EpochNs | None:
-        """When `evidence` was received, in nanoseconds since the epoch; None without evidence."""
+        """The time `evidence` was received, in nanoseconds since the epoch, or None if there is no evidence."""
         return None if self.evidence is None else self.evidence.received_ns
 
 
 class Silence(Struct, frozen=True, gc=False):
-    """How the server of a member does not respond to the monitor.
+    """Details about a member's server that is not responding to the monitor.
 
     Attributes:
-        gone_ns: If the member is down, it was by this time.
-        is_refused: The server refuses connections.
-        error: What the server sends in place of the member's status; "" if it does not answer.
+        gone_ns: The latest time at which the member went down, assuming it is down.
+        is_refused: Whether the server refuses connections.
+        error: The error returned instead of the member's status, or "" if there is no response.
     """
 
     gone_ns: EpochNs
@@ -103,20 +108,22 @@ class Silence(Struct, frozen=True, gc=False):
 
 
 class MemberHealth(Struct, frozen=True, gc=False):
-    """What is known about one member at present.
+    """Current health of a cluster member.
 
     Attributes:
-        id: The name of the member.
-        role: LEADER only for the leader of the cluster. A learner stays a learner while it is lost.
-        reachability: Whether the member takes part in the cluster.
+        id: The member's name.
+        role: The Raft role. Only the cluster's actual leader is LEADER. A lost learner keeps its role.
+        reachability: The member's reachability from its peers.
         reason: The evidence for that state, if any.
-        since_ns: Since when the member is lost (unreachable or partitioned), in nanoseconds since the epoch; None if it
-            is not lost, or the time is unknown.
-        label: What is wrong, in a few words, such as `Probably stopped` or `Slow disk`; "" if nothing is.
-        is_begin_seen: False if the member was never seen to take part, and may have been lost long before `since_ns`.
-        is_stopped: Its process is known to have ended, and no better cause was found.
-        silence: Set if the member is unreachable only because it does not respond to the monitor. Its node may work.
-        other_role: The state as its server wrote it, if that is no `Role`; otherwise "".
+        since_ns: The time the member was lost (became unreachable or partitioned), in nanoseconds since the epoch. None
+            if it is not lost or the time is unknown.
+        label: A short problem description such as `Probably stopped` or `Slow disk`, or "".
+        is_begin_seen: False if the member was never seen participating, so it may have been lost long before
+            `since_ns`.
+        is_stopped: Whether the process is known to have exited and no better cause was found.
+        silence: Set if the member is only considered unreachable because it does not respond to the monitor. The node
+            itself may be working.
+        other_role: The raw state reported by the server if it is not a known `Role`, otherwise "".
     """
 
     id: str
@@ -130,13 +137,13 @@ class MemberHealth(Struct, frozen=True, gc=False):
     silence: Silence | None = None
     other_role: str = ""
     absent_ns: EpochNs = 0
-    """If its state rests on its absence: when another member last reported meanwhile. Otherwise 0."""
+    """Time of the latest report from another member if this member's state is inferred from its absence, else 0."""
 
     @property
     def took_part_ns(self) -> EpochNs | None:
-        """When an unreachable or partitioned member last took part in the cluster, in nanoseconds since the epoch.
+        """The time a lost member last participated in the cluster, in nanoseconds since the epoch.
 
-        None if the member still takes part, was never seen to take part, or the time is unknown.
+        None if the member is still participating, was never seen participating, or the time is unknown.
         """
         return self.since_ns if self.is_begin_seen else None
 
@@ -152,34 +159,35 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def lost_text(self) -> str:
-        """The label of a lost member, such as `Down`, `Not responding`, `Unreachable`, or its own state."""
+        """The label for a lost member, such as `Down`, `Not responding`, `Unreachable`, or its self-reported state."""
         if self.is_stopped:
             return self.label or "Down"
         return "Not responding" if self.silence else self.other_role or self.reachability.value.capitalize()
 
 
 class Finding(Struct, frozen=True, gc=False, kw_only=True):
-    """What a rule has found. The rule sets the fields up to `clues`; `Rule` adds the others.
+    """A problem detected by a diagnostic rule.
 
-    Points in time are in nanoseconds since the epoch.
+    The rule's function sets the fields up to `clues`, and `Rule` fills in the rest. Times are in nanoseconds since the
+    epoch.
 
     Attributes:
-        nodes: The affected members; empty for the cluster.
-        text: A sentence with the evidence.
-        level: The health that follows; HEALTHY for a note, and for what is already over.
-        evidence: The observation that shows the trouble, if any.
-        since_ns: When the trouble began, or the time of the last report before that; None for now.
-        until_ns: When the trouble ended, if it is only found afterwards.
-        is_probable: Whether another cause would look the same.
-        detail: What was measured, in a few words.
-        value: The number in `detail`.
-        severity: The severity of the alert; None if it follows from `level`.
-        lingers_ns: For how long the rule keeps firing after the trouble is over. Set it only if that depends on the
-            finding; otherwise set `Rule.lingers_ns`.
-        clues: What the incident keeps as evidence; by default `text` and `evidence`.
-        cause: The name of the rule.
-        headline: One line about what is wrong, and with which members.
-        label: A few words for `MemberHealth.label`.
+        nodes: The affected members, or empty for the whole cluster.
+        text: A message describing the evidence.
+        level: The implied health level. HEALTHY for informational notes and problems that have already ended.
+        evidence: The supporting observation, if any.
+        since_ns: The start of the problem, or the time of the last report before it. None means now.
+        until_ns: The end of the problem, if it was detected retrospectively.
+        is_probable: Whether another cause could produce the same symptoms.
+        detail: A short description of the measurement.
+        value: The numeric value in `detail`.
+        severity: The alert severity, or None to derive it from `level`.
+        lingers_ns: How long the rule keeps firing after the problem ends. Prefer `Rule.lingers_ns` unless this varies
+            by finding.
+        clues: The evidence to store in the incident. Defaults to `text` and `evidence`.
+        cause: The rule name.
+        headline: A one-line summary of the problem and the affected members.
+        label: Short text for `MemberHealth.label`.
     """
 
     nodes: tuple[str, ...] = ()
@@ -200,27 +208,27 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
 
 
 class ClusterHealth(Struct, frozen=True, gc=False):
-    """What is known about the cluster at present. Points in time are in nanoseconds since the epoch.
+    """Current health of the cluster. Times are in nanoseconds since the epoch.
 
     Attributes:
-        level: The overall verdict.
-        headline: One line that names the state or the problem, and the affected members.
-        detail: Sentences with the evidence, and what it means for writes.
-        since_ns: Since when the cluster has had this level, as far as it was observed.
-        writes: Whether the cluster applies writes.
-        writes_text: `writes` as a sentence, such as `No writes for 40 s.`
-        has_leader: Whether there is a leader; None if unknown.
-        leader: The name of the leader. It can be None although there is a leader.
-        leader_since_ns: When the leader was elected; None if the election was not seen.
-        term: The leader's term. The higher term of an isolated candidate belongs to that candidate.
-        votes: The voters and the quorum; None before the members are known.
-        tolerance: How many more members can fail before writes stop; None if unknown.
+        level: The overall health level.
+        headline: A one-line summary of the state or problem and the affected members.
+        detail: A description of the evidence and the impact on writes.
+        since_ns: The time the cluster entered this level, as far as observed.
+        writes: The write availability.
+        writes_text: A message describing `writes`, such as `No writes for 40 s.`
+        has_leader: Whether there is a leader, or None if unknown.
+        leader: The leader's name. May be None even if there is a leader.
+        leader_since_ns: The time the leader was elected, or None if the election was not observed.
+        term: The leader's term. An isolated candidate's higher term is ignored.
+        votes: The voter counts and quorum size, or None until the members are known.
+        tolerance: The number of further member failures the cluster can tolerate, or None if unknown.
         members: The health of each member, by name.
-        findings: What the rules have found, most important first.
-        reasons: The findings and what is known about each member, most severe first.
-        blind_spot: Sentences about what the monitor cannot see although the members respond, and what helps; or "".
-        is_partial: Nothing is wrong in the part of the cluster that is seen. The level is unknown, and the headline
-            says what is known.
+        findings: The rule findings, most important first.
+        reasons: The findings and per-member explanations, most severe first.
+        blind_spot: A message about data that the monitor lacks even though members respond, and how to fix it, or "".
+        is_partial: Whether only part of the cluster is visible and that part is healthy. The level is then UNKNOWN, and
+            the headline describes what is known.
     """
 
     level: Health = Health.UNKNOWN
@@ -241,7 +249,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     blind_spot: str = ""
     is_partial: bool = False
     was_healthy_ns: RangeNs | None = None
-    """While the level is unknown: start and end of the healthy time just before, if there was one."""
+    """Start and end of the immediately preceding healthy period, if any. Only set while the level is UNKNOWN."""
 
     @property
     def text(self) -> str:

@@ -1,4 +1,4 @@
-"""An incident: what happened, to which members, why, for how long, and whether it is over."""
+"""Data types for incidents and their faults, outages and evidence."""
 
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
@@ -16,12 +16,12 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
-"""A shorter time is within the uncertainty of the reports."""
+"""Minimum significant duration. Anything shorter is within the timing uncertainty of the reports."""
 STABLE_NS: Final = 30 * NS
-"""An incident closes after this time without trouble. A gateway can take that long to report a restart."""
-_SERIOUS_NS: Final = 8 * NS  # in our runs, an election of the Go server took up to 7.5 s
+"""Problem-free time after which an incident closes. A gateway may take this long to report a restart."""
+_SERIOUS_NS: Final = 8 * NS  # in our tests, elections on the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
-"""Each event has a copy of the spans, so endless trouble continues in a new incident."""
+"""Maximum spans per incident, since every event copies them. Beyond this, a problem continues in a new incident."""
 WITHDRAWAL: Final = "An alarm that writes were probably stopped is withdrawn: nothing supports it."
 LOST_CLUE: Final = "lost"
 ELECTED_CLUE: Final = "elected"
@@ -31,43 +31,45 @@ FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
 _ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
 _ABOUT_WRITES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
-"""While a fault with one of these causes lasts, the title itself says what happens to writes."""
+"""Causes whose incident title already describes the impact on writes while the fault is ongoing."""
 _CAUSE_WORDS: Final = {
     "stopped": "down",
     "silent": "not responding",
     "disk_hangs": "hung disk",
     "data_differs": "different data",
 }
-"""Users see these words for a cause, if they differ from its name."""
+"""Display names for causes, where they differ from the rule name."""
 
 
 class Certainty(StrEnum):
-    """How sure it is that an outage hit the whole cluster."""
+    """Level of confidence that an outage affected the whole cluster."""
 
     PROVED = "proved"
-    PROBABLE = "probable"  # too few members responded for a quorum, and commits ended or the others were blocked
-    SUSPECTED = "suspected"  # too few members responded, but the cluster was idle, so nothing else shows it
+    PROBABLE = "probable"  # fewer than a quorum responded, and commits stopped or the rest were blocked
+    SUSPECTED = "suspected"  # fewer than a quorum responded, but the cluster was idle, so there is no other evidence
     LOCAL = "local"  # the observed members could not write, but the others could form a quorum
 
 
 class Outage(Struct, frozen=True, gc=False):
-    """A time in which the cluster could not write. It is measured once, and shown the same everywhere.
+    """A period in which the cluster could not write. Measured once, so that all views agree.
 
     Attributes:
-        began_ns: The earliest and the latest possible start, in nanoseconds since the epoch.
-        lasted_until_ns: The time until which the outage certainly lasted.
-        ended_ns: The time by which the outage was over; None while it lasts.
-        is_leaderless: There was no leader. Otherwise there was a leader, which committed nothing.
-        certainty: Whether the outage is proved for the whole cluster.
-        is_begin_seen: False if the outage may have begun before `began_ns`, when the monitor could not see the cluster.
-        had_leader: There was a leader for seconds of the outage, even if it ended with an election.
-        is_refused: An alarm refused the writes. They are still committed to the log, but not applied.
-        is_unapplied: The leader had committed many entries that waited to be applied.
-        may_be_over: The end was not seen yet, but the present reports do not show that writes are stopped.
-        earlier_ns: How long before `began_ns` the outage can have begun, within the uncertain end of the previous one.
-        observed: If it is not proved: the voters that reported throughout, and wrote nothing.
-        unobserved: If it is not proved: the other voters.
-        was_busy_before: Clients wrote until the outage, so the last write dates its start, and the next shows its end.
+        began_ns: The earliest and latest possible start, in nanoseconds since the epoch.
+        lasted_until_ns: The earliest possible end.
+        ended_ns: The latest possible end, or None while the outage is ongoing.
+        is_leaderless: True if there was no leader, False if there was a leader that committed nothing.
+        certainty: The confidence that the whole cluster was affected.
+        is_begin_seen: False if the outage may have started before `began_ns`, during a monitoring gap.
+        had_leader: Whether there was a leader for several seconds of the outage, even if it ended with an election.
+        is_refused: Whether writes were refused due to an alarm. They are still committed to the log, but not applied.
+        is_unapplied: Whether the leader had a large backlog of committed but unapplied entries.
+        may_be_over: True if the end has not been observed, but current reports no longer show that writes are stopped.
+        earlier_ns: How long before `began_ns` the outage may have started, overlapping the uncertain end of the
+            previous outage.
+        observed: For an unconfirmed outage, the voters that reported throughout and wrote nothing.
+        unobserved: For an unconfirmed outage, the remaining voters.
+        was_busy_before: Whether clients were writing until the outage, in which case the last write marks its start and
+            the next write marks its end.
     """
 
     began_ns: TimeBounds
@@ -87,49 +89,52 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def is_proved(self) -> bool:
-        """Whether the outage is proved for the whole cluster."""
+        """Whether the outage is confirmed for the whole cluster."""
         return self.certainty is Certainty.PROVED
 
     @property
     def is_probable(self) -> bool:
-        """Whether the outage is a guess, because too many members did not respond."""
+        """Whether the outage is only presumed because too many members were unresponsive."""
         return self.certainty in (Certainty.PROBABLE, Certainty.SUSPECTED)
 
     @property
     def is_lasting(self) -> bool:
-        """Whether the outage has not ended, and current reports still show it. Only then is the present tense used."""
+        """Whether current reports show the outage as ongoing. Messages use the present tense only in this case."""
         return self.ended_ns is None and not self.may_be_over
 
     @property
     def has_minimum(self) -> bool:
-        """Whether it certainly lasted for some time. Two statuses that arrive almost together do not show that."""
+        """Whether the minimum duration is at least 0.1 s, which rules out near-simultaneous status reports."""
         return self.shortest_ns >= NS // 10
 
     @property
     def is_harmful(self) -> bool:
-        """Whether this counts as an outage, even if it is worded with doubt. Otherwise it is only a possible pause."""
+        """Whether this counts as an outage (even an unconfirmed one) rather than just a possible pause."""
         if self.certainty is Certainty.LOCAL:
             return self.shortest_ns >= _SERIOUS_NS
         return self.has_minimum or self.is_lasting
 
     @property
     def is_end_seen(self) -> bool:
-        """Whether the outage is known to be over. If a recording or log cuts it off, it ends where it was last seen."""
+        """Whether the end of the outage was observed.
+
+        An outage that is cut off by the end of a recording or log ends at the time it was last observed.
+        """
         return self.ended_ns is not None and (self.is_begin_seen or self.ended_ns > self.lasted_until_ns)
 
     @property
     def observed_text(self) -> str:
-        """The names in `observed`. Earlier versions did not store them."""
+        """The names in `observed` formatted as a list, with a fallback for old recordings that lack them."""
         return members_text(self.observed) or "the watched part of the cluster"
 
     @property
     def is_serious(self) -> bool:
-        """Whether the outage, open or ended, is proved and lasted at least 8 s, which is longer than an election."""
+        """Whether the outage is confirmed and has lasted at least 8 s, which is longer than an election."""
         return self.is_proved and self.shortest_ns >= _SERIOUS_NS
 
     @property
     def label(self) -> str:
-        """What was wrong, in a few words: `no leader`, `no writes`, `writes refused` or `writes stuck`."""
+        """A short description: `no leader`, `no writes`, `writes refused` or `writes stuck`."""
         if self.is_refused:
             return "writes refused"
         if self.is_unapplied and not self.is_leaderless:
@@ -138,7 +143,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def verb(self) -> str:
-        """What happened to writes: `stopped`, `probably stopped` or `refused`."""
+        """The verb describing the impact on writes: `stopped`, `probably stopped` or `refused`."""
         if self.is_refused:
             return "refused"
         if self.is_probable:
@@ -152,28 +157,28 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def longest_ns(self) -> int | None:
-        """How long it lasted at most; None while it lasts, or if its beginning was not seen."""
+        """The outage's maximum duration, or None if it is ongoing or its start was not observed."""
         if self.ended_ns is None or not self.is_begin_seen:
             return None
         return max(self.shortest_ns, self.ended_ns - self.began_ns.earliest + self.earlier_ns)
 
     @property
     def weight(self) -> tuple[bool, int]:
-        """The sort key by which `max` finds the worst outage: (lasted at least `NOTICEABLE_S`, duration in ns).
+        """Sort key for finding the worst outage with `max`: (lasted at least `NOTICEABLE_S`, duration in ns).
 
         The duration is `longest_ns` if known, else `shortest_ns`: only the range with the highest upper limit is sure
-        to contain the longest duration. The flag keeps a merely possible pause from hiding a certain outage.
+        to contain the longest duration. The flag keeps a merely possible pause from hiding a definite outage.
         """
         return self.shortest_ns >= NOTICEABLE_S * NS, self.longest_ns or self.shortest_ns
 
     @property
     def text(self) -> str:
-        """Its duration: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` while it lasts. Rounded outwards."""
+        """The formatted duration, rounded outwards: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` if ongoing."""
         return duration_range_text(self.shortest_ns, self.longest_ns) or _UNKNOWN_DURATION
 
     @property
     def for_text(self) -> str:
-        """Its duration for the end of a phrase: ` for 0.9 to 2.1 s`; "" if nothing is known about it."""
+        """The duration as a suffix such as ` for 0.9 to 2.1 s`, or "" if it is unknown."""
         return "" if self.text == _UNKNOWN_DURATION else f" for {self.text}"
 
     @property
@@ -195,7 +200,7 @@ class Outage(Struct, frozen=True, gc=False):
         }
 
     def after(self, earlier: Sequence["Outage"]) -> Self:
-        """Return this outage so that it does not overlap the last of `earlier`. Its longest duration stays the same."""
+        """Clip the start so that it does not overlap the last `earlier` outage, preserving the maximum duration."""
         ended_ns = (earlier[-1].ended_ns or 0) if earlier else 0
         earliest_ns, latest_ns = self.began_ns
         if earliest_ns >= ended_ns:
@@ -203,7 +208,7 @@ class Outage(Struct, frozen=True, gc=False):
         return replace(self, began_ns=TimeBounds(ended_ns, max(ended_ns, latest_ns)), earlier_ns=ended_ns - earliest_ns)
 
     def among(self, outages: Sequence["Outage"], unlisted_count: int = 0) -> str:
-        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`; "" if there is no other interruption.
+        """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`, or "" for a single interruption.
 
         Args:
             outages: All outages, of which this is the worst. It is only called the longest if all lengths are known.
@@ -228,7 +233,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def past_effect(self) -> str:
-        """`effect` for a past time inside the outage, whether it has ended since or not."""
+        """The `effect` in the past tense, for viewing history, regardless of whether the outage has since ended."""
         return self.effect if self.certainty is Certainty.LOCAL else f"writes were {self.verb}"
 
     @property
@@ -243,16 +248,16 @@ class Outage(Struct, frozen=True, gc=False):
 
 
 class EndReason(StrEnum):
-    """Why a fault is over."""
+    """Reason a fault ended."""
 
-    RECOVERED = "recovered"  # reports show that all is well again
-    RESTARTED = "restarted"  # the same, from a new process
-    REMOVED = "removed"  # its members were removed from the cluster
-    EXPIRED = "expired"  # it cannot be undone, and was reported for long enough
+    RECOVERED = "recovered"  # reports show normal operation again
+    RESTARTED = "restarted"  # recovered with a new process
+    REMOVED = "removed"  # the affected members were removed from the cluster
+    EXPIRED = "expired"  # the fault is irreversible and has been reported for long enough
 
 
 class Votes(Struct, frozen=True, gc=False):
-    """The votes of a cluster.
+    """Voter counts and quorum size of a cluster.
 
     Attributes:
         left: The number of voters that were not lost.
@@ -266,22 +271,22 @@ class Votes(Struct, frozen=True, gc=False):
 
 
 def count_interruptions(outages: Sequence[Outage]) -> int:
-    """Return the count for `Outage.among`. Possible pauses count only if there is no certain interruption."""
+    """Count the interruptions for `Outage.among`. Possible pauses only count if there is no definite outage."""
     certain_count = sum(outage.has_minimum or outage.is_lasting for outage in outages)
     return certain_count or len(outages)
 
 
 class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
-    """Something that was observed during an incident. An incident keeps one clue of each `kind` per member.
+    """A piece of evidence observed during an incident. An incident keeps one clue of each `kind` per member.
 
     Attributes:
-        kind: The name of the rule, with a suffix after `:` if the rule finds several kinds; or a `*_CLUE` constant.
-        node: The member; "" for the cluster.
-        at_ns: Since when the clue was true. If a rule leaves it at 0, the time of the finding is used.
-        text: Sentences in the present tense, of which the first is the gist; "" if the clue is only a mark.
-        message: The raw message that shows the clue; None if it follows from missing messages.
-        value: Ranks the clues of the same kind and member: a clue with a higher value replaces this clue.
-        mark: A few words in the past tense if the time belongs in the timeline, otherwise "".
+        kind: A `*_CLUE` constant or the rule name, with a `:suffix` if the rule produces several kinds.
+        node: The member, or "" for the cluster.
+        at_ns: The time the clue became true. If a rule leaves it at 0, the finding's time is used.
+        text: A present-tense description whose first sentence is the summary, or "" if the clue is only a marker.
+        message: The supporting raw message, or None if the clue is inferred from missing messages.
+        value: The priority. A clue of the same kind and member with a higher value replaces this one.
+        mark: A short past-tense label for a timeline marker, or "" for no marker.
         graph: The key of the graph that shows the clue, or "".
     """
 
@@ -301,16 +306,16 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
 
 class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, omit_defaults=True):
-    """A period in which the rule named `cause` kept making the same finding about `node` ("" for the cluster).
+    """A period in which the rule named `cause` kept reporting the same finding for `node` ("" for the cluster).
 
     Attributes:
-        is_probable: The cause is uncertain, because another cause would look the same.
-        is_begin_seen: False if the monitor missed the start, so the trouble may have begun earlier.
-        is_end_seen: False if the monitor missed the end, so the trouble may have lasted longer.
-        ending: Why the trouble ended; meaningless while the span is open.
-        was_leader: The member was the leader just before the trouble began.
-        detail: What the rule measured, in a few words; "" if nothing.
-        value: The number in `detail`, whose unit depends on the rule; None if there is none.
+        is_probable: Whether another cause could produce the same symptoms.
+        is_begin_seen: False if the monitor missed the start, so the problem may have started earlier.
+        is_end_seen: False if the monitor missed the end, so the problem may have lasted longer.
+        ending: The reason the problem ended. Meaningless while the span is open.
+        was_leader: Whether the member was the leader just before the problem started.
+        detail: A short description of the measurement, or "".
+        value: The numeric value in `detail`, if any. The unit depends on the rule.
     """
 
     cause: str
@@ -318,24 +323,24 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     severity: Severity = Severity.WARNING
     is_probable: bool = False
     is_lost: bool = False
-    """The member took no part in the cluster."""
+    """Whether the member was not participating in the cluster."""
     is_past: bool = False
-    """The trouble was found when it was already over, as a restart is by the next uptime."""
+    """Whether the problem was detected retrospectively, such as a restart inferred from the next uptime report."""
 
     since_ns: EpochNs
-    """When the trouble began, according to its rule."""
+    """Start of the problem, according to the rule."""
     until_ns: EpochNs
-    """Until when the trouble is known to have lasted; at least `since_ns`."""
+    """Latest time at which the problem is known to have existed. Never earlier than `since_ns`."""
     found_ns: EpochNs
     last_ns: EpochNs
-    """When the rule last fired. `found_ns` is when it first fired."""
+    """Times at which the rule first (`found_ns`) and last fired."""
     held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
-    """For how long the rule was seen to fire. Time in which the monitor slept hardly counts."""
+    """Total time the rule was observed firing. Time during which the monitor was suspended is mostly excluded."""
     lingers_ns: DurationNs = 0
-    """For how long the rule keeps firing after the trouble."""
+    """Time for which the rule keeps firing after the problem ends."""
 
     is_open: bool = True
-    """No report has shown the end yet. A span that is not open never changes."""
+    """True until a report shows that the problem has ended. A closed span never changes."""
     is_begin_seen: bool = True
     is_end_seen: bool = True
     ending: EndReason = EndReason.RECOVERED
@@ -353,27 +358,27 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
 
     @property
     def is_lasting(self) -> bool:
-        """Whether no report has shown the end yet, and the trouble was not already over when it was found."""
+        """Whether the problem is ongoing, meaning that the span is open and was not detected retrospectively."""
         return self.is_open and not self.is_past
 
 
 class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
-    """What was wrong with one member, or with the cluster if `node` is "": the spans of a cause and of its symptoms.
+    """A problem with one member or the whole cluster, combining the spans of a cause and its symptoms.
 
     Attributes:
-        cause: The name of a rule. A recording can name a rule that this version does not have.
-        node: The affected member.
-        since_ns: When the fault began, or the time of the last report before that.
-        until_ns: When the fault was over; None while it lasts.
-        severity: How much attention the fault needs.
-        ending: Why the fault is over; None while it lasts.
-        is_probable: Another cause would look the same.
-        is_past: The fault was only found afterwards, so it began at some time between `since_ns` and `until_ns`.
-        is_begin_seen: False if the monitor did not see the start, so that the fault can have begun earlier.
-        is_end_seen: False if the monitor did not see the end, so that the fault can have been longer.
+        cause: The rule name. Recordings may contain rule names that are unknown to this version.
+        node: The affected member, or "" for the cluster.
+        since_ns: The start of the fault, or the time of the last report before it.
+        until_ns: The end of the fault, or None while it is ongoing.
+        severity: The fault's severity.
+        ending: The reason the fault ended, or None while it is ongoing.
+        is_probable: Whether another cause could produce the same symptoms.
+        is_past: Whether the fault was detected retrospectively, so it started between `since_ns` and `until_ns`.
+        is_begin_seen: False if the monitor missed the start, so the fault may have started earlier.
+        is_end_seen: False if the monitor missed the end, so the fault may have lasted longer.
         was_leader: Whether the member was the leader.
-        detail: What was measured, such as `p99 WAL fsync up to 480 ms`.
-        value: The number in `detail`.
+        detail: A description of the measurement, such as `p99 WAL fsync up to 480 ms`.
+        value: The numeric value in `detail`.
     """
 
     cause: str
@@ -392,17 +397,17 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     @property
     def weight(self) -> tuple[bool, Severity, bool, int]:
-        """The sort key by which `max` finds the most important fault.
+        """Sort key for finding the most important fault with `max`.
 
-        The elements are: whether the fault lasts and is more than a notice; its severity; whether its damage is
-        permanent (`EndReason.EXPIRED`); and its length in nanoseconds, or `-since_ns` while the fault lasts.
+        The elements are: whether the fault is ongoing and above NOTICE; its severity; whether its damage is
+        permanent (`EndReason.EXPIRED`); and its duration in nanoseconds, or `-since_ns` while it is ongoing.
         """
         is_pressing = self.until_ns is None and self.severity > Severity.NOTICE
         return is_pressing, self.severity, self.ending is EndReason.EXPIRED, (self.until_ns or 0) - self.since_ns
 
     @property
     def is_length_unknown(self) -> bool:
-        """Whether the fault can have been shorter than its times say, and also longer."""
+        """Whether the actual duration may be either shorter or longer than the recorded times suggest."""
         return self.is_past and not self.is_begin_seen
 
     @property
@@ -412,14 +417,14 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
     @property
     def cause_text(self) -> str:
-        """The cause in a few words, such as `probably frozen`."""
+        """A short description of the cause, such as `probably frozen`."""
         cause = _CAUSE_WORDS.get(self.cause) or self.cause.replace("_", " ")
         return f"probably {cause}" if self.is_probable else cause
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `node_id`, `cause`, `probable`, `detail`, and `since` and `until` in RFC 3339.
 
-        `node_id` is None for the cluster, and `until` is None while the fault lasts.
+        `node_id` is None for the cluster, and `until` is None while the fault is ongoing.
         """
         return {
             "node_id": self.node or None,
@@ -432,11 +437,11 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
 
 
 class Title(Struct, frozen=True, gc=False):
-    """The faults of an incident in one phrase, such as `n1 was stopped, then n2 was frozen`.
+    """An incident title that summarizes its faults, such as `n1 was stopped, then n2 was frozen`.
 
     Attributes:
-        present: The phrase for an incident that lasts.
-        past: The phrase for an incident that is over.
+        present: The title while the incident is ongoing.
+        past: The title after the incident has ended.
         timed: `past` with the duration of each part.
         has_duration: False for a point in time, and for an outage, whose duration is a range.
     """
@@ -448,46 +453,47 @@ class Title(Struct, frozen=True, gc=False):
 
 
 class Incident(Struct, frozen=True, gc=False, kw_only=True):
-    """`incident`, `outage` and `incident_*`: one unbroken period of bad health. A closed incident never changes.
+    """A continuous period in which the cluster was unhealthy.
 
-    Points in time are in nanoseconds since the epoch.
+    Used as the body of `incident`, `outage` and `incident_*` events. A closed incident never changes. Times are in
+    nanoseconds since the epoch.
     """
 
     subject: str
-    """What the incident is about, with a suffix if needed to make it unique among open incidents. Part of `key`."""
+    """The incident's subject, suffixed if needed to make it unique among open incidents. Part of `key`."""
     opened_ns: EpochNs
     is_closed: bool = False
 
-    # What was observed. It is only ever added to.
+    # Observed data (append-only).
     active_ns: EpochNs = 0
     """The last time at which a span or an outage was open."""
     spans: Annotated[tuple[FindingSpan, ...], Meta(max_length=MAX_SPANS)] = ()
     outages: tuple[Outage, ...] = ()
     """The periods without writes, oldest first. Each outage belongs to only one incident."""
     withdrawn_outages: tuple[Outage, ...] = ()
-    """The guessed outages that nothing supported afterwards. They were moved here from `outages`."""
+    """Presumed outages that were moved out of `outages` because no later evidence supported them."""
     unlisted_outages: int = 0
-    """How many outages are missing from `outages`. Recordings of version 0.2.0 have only the longest outage."""
+    """Number of outages missing from `outages`. Version 0.2.0 only recorded the longest outage."""
     clues: tuple[Clue, ...] = ()
     new_leader: str | None = None
-    """The last leader, if a member had a fault and the leader has changed."""
+    """The most recent leader, if a member had a fault and leadership changed."""
     votes: Votes | None = None
-    """The votes at the time when the fewest voters were left; None if unknown."""
+    """Voter counts at the point when the fewest voters were available, or None if unknown."""
     wrote: bool = False
     """Whether any writes were seen during the incident."""
     slow_s: int = 0
-    """For how many seconds writes were slow."""
+    """Number of seconds during which writes were slow."""
     unknown_s: int = 0
-    """For how many seconds it was unknown whether writes worked."""
+    """Number of seconds during which write availability was unknown."""
     saw_outage: bool = False
-    """Writes were stopped meanwhile, even if that belongs to another incident."""
+    """Whether writes stopped during the incident, even if the outage is attributed to another incident."""
 
-    # What follows from the spans. It is stored, so that a later version shows the incident as it was recorded.
+    # Derived from the spans, but stored so that later versions show the incident as it was recorded.
     faults: Annotated[tuple[Fault, ...], Meta(min_length=1)]
-    """The faults, in the order in which they began."""
+    """The faults, ordered by start time."""
     title: Title = Title()
     is_planned: bool = False
-    """All faults look like maintenance."""
+    """Whether all faults look like planned maintenance."""
 
     @property
     def key(self) -> tuple[str, int]:
@@ -496,7 +502,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def topic(self) -> str:
-        """Its `subject`, without the plus signs that tell incidents of one topic apart while several are open."""
+        """The `subject` without the `+` suffixes that distinguish concurrent incidents on the same topic."""
         return self.subject.rstrip("+")
 
     @property
@@ -506,34 +512,35 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def cause(self) -> str:
-        """The cause of the main fault. Other members can have other causes."""
+        """The cause of the main fault. Other members may have different causes."""
         return self.main.cause
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The members of all faults, sorted."""
+        """The sorted names of all members affected by a fault."""
         return nodes_of(self.faults)
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The members that its sentences can begin with, and which must not be capitalised."""
+        """The member names that may start one of the incident's messages and must not be capitalised."""
         return (*self.nodes, *(node for outage in self.outages for node in outage.observed))
 
     @property
     def node(self) -> str:
-        """The member of the first fault that has one; "" for the cluster."""
+        """The first affected member, or "" if all faults are cluster-wide."""
         return next((fault.node for fault in self.faults if fault.node), "")
 
     def alike(self, fault: Fault) -> list[Fault]:
-        """Return the faults that have the same cause and the same status (lasting or over) as `fault`."""
+        """Return the faults with the same cause and status (ongoing or ended) as `fault`."""
         same_cause = (other for other in self.faults if other.cause == fault.cause)
         return [other for other in same_cause if (other.until_ns is None) == (fault.until_ns is None)]
 
     @property
     def severity(self) -> Severity:
-        """The highest severity of the faults and spans so far. Planned work and notes are a NOTICE, and get no alert.
+        """The highest severity of any fault or span so far.
 
-        An outage that `is_serious` makes the incident CRITICAL.
+        Planned work and informational notes are NOTICE and raise no alert. An outage that `is_serious` makes the
+        incident CRITICAL.
         """
         if any(outage.is_serious for outage in self.outages):
             return Severity.CRITICAL
@@ -541,7 +548,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def upheld_spans(self) -> tuple[FindingSpan, ...]:
-        """The spans, without the alarms about `withdrawn_outages`."""
+        """The spans, excluding those raised for `withdrawn_outages`."""
         if not self.withdrawn_outages:
             return self.spans
         periods = [(outage.began_ns.earliest, outage.ended_ns or 0) for outage in self.withdrawn_outages]
@@ -553,19 +560,19 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def since_ns(self) -> EpochNs:
-        """When the first fault or outage began, in epoch nanoseconds. It can change while the incident is open."""
+        """The start of the first fault or outage, in epoch nanoseconds. May change while the incident is open."""
         if not self.outages:
             return self.faults[0].since_ns
         return min(self.faults[0].since_ns, self.outages[0].began_ns.latest)
 
     @property
     def is_begin_seen(self) -> bool:
-        """Whether the start of the first fault was observed. If not, the incident may have begun before `since_ns`."""
+        """Whether the start of the first fault was observed. If not, the incident may predate `since_ns`."""
         return self.faults[0].is_begin_seen
 
     @property
     def over_ns(self) -> EpochNs | None:
-        """When the last fault or outage ended, in nanoseconds since the epoch; None while any trouble lasts."""
+        """The end of the last fault or outage, in epoch nanoseconds, or None while any problem is ongoing."""
         ends_ns = [fault.until_ns for fault in self.faults] + [outage.ended_ns for outage in self.outages]
         if not self.is_closed and (None in ends_ns or any(span.is_lasting for span in self.spans)):
             return None
@@ -573,32 +580,32 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def until_ns(self) -> EpochNs | None:
-        """When the last fault or outage ended, in nanoseconds since the epoch; None while the incident is open."""
+        """The end of the last fault or outage, in epoch nanoseconds, or None while the incident is open."""
         return self.over_ns if self.is_closed else None
 
     @property
     def back_ns(self) -> EpochNs | None:
-        """When the trouble of an incident that is still open seemed to end, in nanoseconds since the epoch.
+        """The apparent recovery time of an incident that is still open, in epoch nanoseconds.
 
-        None while any fault or outage lasts, and once the incident is closed (see `until_ns`).
+        None while any fault or outage is ongoing, and once the incident is closed (see `until_ns`).
         """
         return None if self.is_closed else self.over_ns
 
     @property
     def ending(self) -> EndReason | None:
-        """How the last fault ended; None while the incident is open."""
+        """The reason the last fault ended, or None while the incident is open."""
         if not self.is_closed:
             return None
         return max(self.faults, key=lambda fault: fault.until_ns or 0).ending
 
     @property
     def outage(self) -> Outage | None:
-        """The outage that has not ended, or else the worst by `Outage.weight`; None if there was no outage."""
+        """The ongoing outage if there is one, otherwise the worst by `Outage.weight`. None if there were no outages."""
         return max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
 
     @property
     def worst_ns(self) -> EpochNs:
-        """The middle of the longest outage, or else of the main fault, since the Unix epoch."""
+        """The midpoint of the longest outage or, failing that, of the main fault, in epoch nanoseconds."""
         outage = self.outage
         if outage is not None and outage.shortest_ns:
             return outage.began_ns.latest + outage.shortest_ns // 2
@@ -607,17 +614,17 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def outage_count(self) -> int:
-        """How many outages there were."""
+        """The total number of outages."""
         return count_interruptions(self.outages) + self.unlisted_outages
 
     def lasted_until_ns(self, found_ns: EpochNs) -> EpochNs:
-        """Return the time until which the incident is known to have lasted; never before `since_ns`.
+        """Return the latest time at which the incident is known to have been active, no earlier than `since_ns`.
 
-        The argument and the result are in nanoseconds since the epoch.
+        Times are in nanoseconds since the epoch.
 
         Args:
-            found_ns: When the incident's rules last fired. If `over_ns` is None, this time is used instead, minus the
-                time for which the rules keep firing after a fault (`FindingSpan.lingers_ns`).
+            found_ns: The time the incident's rules last fired. Used, minus `FindingSpan.lingers_ns`, if `over_ns` is
+                None.
         """
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
@@ -625,7 +632,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def cut_off(self, found_ns: EpochNs) -> Self:
         """Return a closed copy of the incident, for a recording that stopped at `found_ns` (epoch nanoseconds).
 
-        Faults that still lasted end at `lasted_until_ns(found_ns)`, with `is_end_seen` False.
+        Ongoing faults end at `lasted_until_ns(found_ns)`, with `is_end_seen` False.
         """
         until_ns = self.lasted_until_ns(found_ns)
         faults = (
@@ -636,7 +643,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         outages = []
         for outage in self.outages:
             if outage.ended_ns is None and outage.shortest_ns:
-                # Without `is_begin_seen`, the duration has no upper limit.
+                # Clearing `is_begin_seen` removes the upper bound on the duration.
                 outages.append(replace(outage, ended_ns=outage.lasted_until_ns, is_begin_seen=False))
             else:
                 outages.append(outage)
@@ -645,24 +652,24 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def faults_of(self, node: str, since_ns: EpochNs, until_ns: EpochNs) -> list[Fault]:
         """Return the faults of `node` ("" for the cluster) that overlap the range from `since_ns` to `until_ns`.
 
-        Both times are in nanoseconds since the epoch. A fault that only touches an end of the range is left out.
+        Both times are in nanoseconds since the epoch. A fault that only touches an end of the range is excluded.
         """
         faults = (fault for fault in self.faults if fault.node == node)
         return [fault for fault in faults if fault.since_ns < until_ns and since_ns < (fault.until_ns or until_ns)]
 
     @property
     def is_countdown(self) -> bool:
-        """Whether the title says how much time is left. A duration beside that would only confuse."""
+        """Whether the title shows a countdown, in which case also showing a duration would be confusing."""
         return self.cause == "certificate"
 
     @property
     def has_failed_writes(self) -> bool:
-        """Whether writes were seen to fail while they were slow."""
+        """Whether any write failures were observed while writes were slow."""
         return any(clue.kind == FAILED_CLUE for clue in self.clues)
 
     @property
     def writes_text(self) -> str:
-        """The incident's effect on writes, as a sentence for the user.
+        """A user-facing message describing the incident's impact on writes.
 
         Examples are `Writes were slow.` and `Writes continued.` The text does not describe the periods in `outages`,
         and is "" if nothing else is known.
@@ -678,15 +685,15 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def sentence(self) -> str:
-        """The summary from `text()` with a full stop, capitalised unless it begins with the name of a member."""
+        """The summary from `text()` with a full stop, capitalised unless it starts with a member name."""
         return as_sentence(self.text(), *self.names)
 
     def summary(self, _event_type: str) -> str:
-        """Return `text`, with the durations of the faults if the incident is closed."""
+        """Return the summary from `text()`, including fault durations if the incident is closed."""
         return self._worded(self.title.timed) if self.is_closed else self.text()
 
     def text(self) -> str:
-        """Return what happened, who took over, and for how long writes were stopped; the worst of that first."""
+        """Summarize the faults, any failover and the outage duration, most severe part first."""
         return self._worded(self.title.present if self.over_ns is None else self.title.past)
 
     def _worded(self, title: str) -> str:
@@ -697,14 +704,14 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def data_risks(self) -> set[tuple[str, str]]:
-        """The cause and the node of each finding about lost or endangered data."""
+        """The (cause, node) pairs of all findings that indicate actual or potential data loss."""
         return {(span.cause, span.node) for span in self.spans if span.cause in _ABOUT_DATA}
 
     @property
     def worst_outage(self) -> str:
-        """A phrase such as `writes are stopped` if a harmful outage is the worst part of the incident; otherwise "".
+        """A phrase such as `writes are stopped` if a harmful outage is the worst part of the incident, otherwise "".
 
-        Danger to the data is worse. An ended outage counts only if it lasted at least `NOTICEABLE_S`.
+        Data risks outrank outages. An outage that has ended only counts if it lasted at least `NOTICEABLE_S`.
         """
         outage = self.outage
         is_about_data = any(fault.cause in _ABOUT_DATA for fault in self.faults)
@@ -724,18 +731,18 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return ""
 
     def clauses(self, title: str) -> tuple[str, str]:
-        """Return the two clauses of the incident's text.
+        """Build the two clauses of the incident's summary.
 
         Args:
             title: One of the forms in `Incident.title`.
 
         Returns:
-            The title, with who took over if that is clear; and the phrase for the longest outage. The second clause is
-            "" if there is no outage, the outage lasts, only some faults are over, or the first clause covers it.
+            The title, including the new leader after a clear failover, and a description of the longest outage. The
+            latter is "" if there was no outage, it is ongoing, or only some of the faults have ended.
         """
         lasting_count = sum(fault.until_ns is None for fault in self.faults)
         if 0 < lasting_count < len(self.faults):
-            return title, ""  # the effects of an earlier fault would seem to be those of the present fault
+            return title, ""  # avoid attributing an earlier fault's effects to the ongoing fault
 
         has_led = any(fault.was_leader for fault in self.alike(self.faults[-1]))
         has_successor = has_led and self.new_leader not in (None, *self.nodes)
@@ -782,5 +789,5 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
 
 def nodes_of(faults: Iterable[Fault]) -> tuple[str, ...]:
-    """Return the members of the faults, sorted."""
+    """Return the sorted names of the members affected by `faults`."""
     return tuple(sorted_names({fault.node for fault in faults} - {""}))

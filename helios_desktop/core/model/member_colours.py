@@ -1,4 +1,4 @@
-"""The colour of each member's line and name, the same in the window and the report."""
+"""Assign each member a colour and line style that is consistent across the GUI and reports."""
 
 from collections.abc import Collection, Iterable, Mapping
 from itertools import count
@@ -8,7 +8,7 @@ Stroke = Literal["solid", "dashed", "dotted"]
 
 
 class MemberColour(NamedTuple):
-    """A colour as `#rrggbb` for a dark and for a light background, and how the line is drawn."""
+    """A member's line style and `#rrggbb` colours for dark and light backgrounds."""
 
     dark: str
     light: str
@@ -24,7 +24,10 @@ _COLOURS: Final = (
     ("#b9e8a0", "#587a00"),
     ("#2fb3ae", "#14501a"),
 )
-"""Amber and red are reserved for problems, and grey for text. Green suggests a healthy cluster, so it comes last."""
+"""Member palette as (dark, light) pairs.
+
+Amber and red are reserved for problems, and grey for text. Green suggests a healthy cluster, so it comes last.
+"""
 _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
 _MEMBERS_PER_STROKE: Final = 3
 
@@ -34,7 +37,7 @@ def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, 
 
     Args:
         slots: The existing assignments, which never change.
-        names: The nodes that are shown together, in assignment order. A new one avoids the others' colours if possible.
+        names: The nodes that are shown together, in assignment order. New nodes get a distinct colour if possible.
     """
     result = dict(slots)
     for name in names:
@@ -50,11 +53,11 @@ def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, 
 
 
 def member_colours(slots: Mapping[str, int], other_names: Iterable[str] = ()) -> dict[str, MemberColour]:
-    """Return each node's colour. After three slots, the lines are dashed, then dotted.
+    """Return each node's colour. The stroke changes every three slots: solid, dashed, then dotted.
 
     Args:
         slots: Usually `ClusterState.all_colour_slots`.
-        other_names: Nodes that may have no slot, such as long-removed members. They get unused ones, in this order.
+        other_names: Nodes that may have no slot, such as long-removed members. They get unused slots in order.
     """
     return {name: _slot_colour(slot) for name, slot in assign_slots(slots, list(other_names)).items()}
 

@@ -1,7 +1,7 @@
-"""What a member has reported, in the one form that all sources fill.
+"""Normalized member report shared by all sources.
 
-A source sets only what its servers really report. None means unknown, never zero. All `*_ns` are times by this
-machine's clock, in nanoseconds since the Unix epoch.
+A source only sets the fields that its servers actually report. None means unknown, never zero. Timestamps use the local
+clock, in nanoseconds since the Unix epoch.
 """
 
 from collections.abc import Mapping
@@ -32,19 +32,22 @@ T = TypeVar("T")
 KEPT_STATUSES: Final = 8
 KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 15
-"""At one report per second and a heartbeat of 250 ms, this covers the 50 responses that renew a link's median."""
+"""Number of `RequestCounts` samples to keep per peer.
+
+At one report per second and a 250 ms heartbeat, this covers the 50 responses from which a link's median is computed.
+"""
 RESERVED_FILES: Final = 150
-"""etcd keeps so many open files for its data and its peers, so that clients never use up its limit."""
+"""Number of file descriptors that etcd reserves for storage and peers, so that clients cannot exhaust its limit."""
 _TREND_NS: Final = 3_600 * NS
 _TREND_PERIOD_NS: Final = 60 * NS
 _FINE_TREND_NS: Final = 180 * NS
 _FINE_TREND_PERIOD_NS: Final = 5 * NS
 RESTART_TOLERANCE_NS: Final = 1_500_000_000
-"""Uptimes are rounded to seconds, so a smaller step back means nothing."""
+"""Minimum uptime decrease that indicates a restart. Uptimes are rounded to seconds, so smaller drops are noise."""
 
 
 class Role(StrEnum):
-    """A member's role."""
+    """A member's Raft role."""
 
     LEADER = "leader"
     FOLLOWER = "follower"
@@ -57,14 +60,14 @@ _ROLES: Final = {role.value: role for role in Role}
 
 
 def role_of(name: str | None) -> Role:
-    """Return the role with this name, ignoring case; `Role.UNKNOWN` for None or any other name."""
+    """Parse a role name case-insensitively. Return `Role.UNKNOWN` for None or an unrecognized name."""
     return _ROLES.get((name or "").lower(), Role.UNKNOWN)
 
 
 def safe_name(name: str) -> str:
-    """Return a name on one line, with escapes for what is not printable, and cut off after `MAX_TEXT` characters.
+    """Escape a name's unprintable characters and truncate it to `MAX_TEXT` characters.
 
-    A safe name is returned unchanged. All names in a report pass through this when an observation is applied.
+    Safe names are returned unchanged. Every name in a report is sanitized this way when an observation is applied.
     """
     if len(name) <= MAX_TEXT and name.isprintable():
         return name
@@ -80,35 +83,37 @@ class Sourced(Struct, Generic[T], frozen=True, gc=False):
 
     @property
     def at_ns(self) -> EpochNs:
-        """When the value was received."""
+        """The time the value was received."""
         return self.observation.received_ns
 
 
 class Capabilities(Struct, frozen=True, gc=False):
-    """What a server is able to report. The rest of the program asks this, and never which source it is.
+    """A server's features and quirks. Other code checks these instead of the source type.
 
     Attributes:
-        server: The noun in messages: "member", or "server" for a gateway, a recorder or the demo server.
-        is_own_process: The server is the member itself, so that they run and stop together.
-        lists_servers: The member list has the addresses of the other servers, so the user needs to name only one.
-        detects_freeze: A process that hangs is reported as `Cause.NO_RESPONSE`, so other timeouts are the network's.
-        status_period_ns: The time between two statuses.
-        contact_timeout_ns: A peer that has been silent for this long is lost.
-        slowdown: The server is polled this many times less often than usual. The two times above include the factor.
-        has_topics: The server pushes messages, to whose topics the user can subscribe. Otherwise it only responds.
-        pushes_changes: Role changes, snapshots and metrics are reported when they happen, and only then.
-        names_leader: A follower reports which member leads.
-        reports_candidates: False if `Role.CANDIDATE` only means that a voter knows no leader. That voter may just be
+        server: The noun used in messages: "member", or "server" for a gateway, recorder or demo server.
+        is_own_process: Whether the server and the member are the same process, and so stop together.
+        lists_servers: Whether the member list includes server addresses, so that one address suffices for discovery.
+        detects_freeze: Whether a hung process is reported as `Cause.NO_RESPONSE`, so that other timeouts indicate a
+            network problem.
+        status_period_ns: The interval between status reports.
+        contact_timeout_ns: The time after which a silent peer is considered lost.
+        slowdown: The polling interval multiplier. Already applied to the two durations above.
+        has_topics: Whether the server pushes messages on subscribable topics, rather than only answering requests.
+        pushes_changes: Whether role changes, snapshots and metrics are reported only at the moment they occur.
+        names_leader: Whether followers report the current leader.
+        reports_candidates: False if `Role.CANDIDATE` only means that a voter has no leader. That voter may just be
             voting for another member.
-        reports_latency: A leader reports the latency of its RPCs.
-        reports_measurements: A `Measurement` is to be expected, which shows pending writes and broken links.
-        numbers_messages: Messages are numbered, so that lost messages are counted and not estimated.
-        commits_with_half: A leader takes half of an even number of members for a majority.
-        restarts_log: The log begins at 1 again after a snapshot, while the commit index stays.
-        spreads_membership: False if a change of membership stays on the member that was asked to make it.
-        dialect: The variant of the protocol, only for display.
-        without_metrics: What cannot be seen if a member serves no metrics; "" if the source has no metrics anyway.
-        tool: How the cluster's own command line tool reaches the server; None if unknown.
+        reports_latency: Whether leaders report their RPC latency.
+        reports_measurements: Whether the server provides a `Measurement`, which shows pending writes and broken links.
+        numbers_messages: Whether messages have sequence numbers, so that losses can be counted rather than estimated.
+        commits_with_half: Whether a leader treats exactly half of the members as a majority.
+        restarts_log: Whether log indices restart at 1 after a snapshot while the commit index is preserved.
+        spreads_membership: False if a membership change only takes effect on the member that received it.
+        dialect: The protocol variant, for display only.
+        without_metrics: A description of the data that is unavailable if a member serves no metrics, or "" if the
+            source never has metrics.
+        tool: Connection options for the cluster's own CLI tool, or None if unknown.
     """
 
     server: str = "server"
@@ -138,14 +143,14 @@ class Capabilities(Struct, frozen=True, gc=False):
 
 
 class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member in the member list of a server.
+    """An entry in a server's member list.
 
     Attributes:
-        id: The name by which this program knows the member.
-        address: The listed address; "" if unknown.
-        member_id: The id that the cluster's own tools need, if it differs from `id`. It survives a renaming.
-        is_learner: Whether the member has no vote; None if unknown.
-        is_started: False if the member was added, but has never run. It already counts for the quorum.
+        id: The name that the application uses for the member.
+        address: The listed address, or "" if unknown.
+        member_id: The ID used by the cluster's own tools, if it differs from `id`. Stable across renames.
+        is_learner: Whether the member is non-voting, or None if unknown.
+        is_started: False if the member was added but has never run. It still counts towards the quorum size.
     """
 
     id: str
@@ -156,11 +161,11 @@ class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Alarm(Struct, frozen=True, gc=False):
-    """An alarm that a cluster has raised, and keeps until someone disarms it.
+    """A cluster alarm, which stays active until it is disarmed.
 
     Attributes:
-        kind: "no_space" or "corrupt". Both refuse writes.
-        node: The member that raised the alarm; "" if unknown.
+        kind: "no_space" or "corrupt". Both block writes.
+        node: The member that raised the alarm, or "" if unknown.
     """
 
     kind: str
@@ -168,7 +173,7 @@ class Alarm(Struct, frozen=True, gc=False):
 
 
 class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's position in Raft. None means unknown.
+    """A member's Raft status. None means unknown.
 
     These fields are inputs to the health evaluation, so a new field invalidates the health cache whenever it changes.
     Do not add display-only fields here: read them from `NodeContext.status_message`.
@@ -178,16 +183,16 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
         at_ns: The time of the response.
         role: The member's own view of its role.
         term: The member's current term.
-        leader: The leader that the member names.
-        has_leader: Whether the member knows a leader.
+        leader: The leader according to this member.
+        has_leader: Whether the member has a leader.
         commit_index: The index of the last entry that the member knows to be committed.
         applied_index: The index of the last applied entry.
         log_end: The index of the last entry in the member's log.
-        revision: The revision of the data, which only writes raise. A restore keeps it.
-        match_indices: From a leader: by peer, the index up to which the peer's log is known to match.
+        revision: The data revision, which only increases on writes and is preserved by a restore.
+        match_indices: The highest index known to be replicated on each peer. Only reported by leaders.
         alarms: The active alarms.
-        delay_ms: How much longer the response took than the network explains; None if the status was not requested.
-        version: The version of the member's software; "" if unknown.
+        delay_ms: The response time in excess of network latency, or None if the status was not requested.
+        version: The member's software version, or "" if unknown.
     """
 
     after_ns: EpochNs
@@ -207,12 +212,12 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def progress(self) -> int | None:
-        """A number that grows with each write: the revision, or else the commit index."""
+        """A counter that increases with each write: the revision if available, otherwise the commit index."""
         return self.commit_index if self.revision is None else self.revision
 
     @property
     def has_log_restarted(self) -> bool:
-        """Whether the log ends before the commit index, as it does after a snapshot of the Go server.
+        """Whether the log ends before the commit index, as it does after a snapshot on the Go server.
 
         `log_end` and `match_indices` then count from 1 again, and cannot be compared with `commit_index`.
         """
@@ -220,26 +225,26 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def uncommitted(self) -> int:
-        """How many entries of its log are not committed yet; 0 if that is unknown."""
+        """The number of uncommitted log entries, or 0 if unknown."""
         return 0 if self.commit_index is None else max(0, (self.log_end or 0) - self.commit_index)
 
     @property
     def unapplied(self) -> int:
-        """How many committed entries are not applied yet; 0 if that is unknown."""
+        """The number of committed entries that have not been applied, or 0 if unknown."""
         if self.commit_index is None or self.applied_index is None:
             return 0
         return max(0, self.commit_index - self.applied_index)
 
 
 class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
-    """The requests of a member to one peer since the member started.
+    """Statistics for a member's requests to one peer, cumulative since the member started.
 
     Attributes:
         at_ns: The time of the report.
         answered: The number of requests that got a response.
         failed: The number of requests that failed.
-        typical_ms: How long the peer has lately needed for `append_entries`.
-        fastest_ms: The peer's best known time for any request.
+        typical_ms: The peer's recent `append_entries` latency.
+        fastest_ms: The peer's lowest known latency for any request.
     """
 
     at_ns: EpochNs
@@ -250,15 +255,15 @@ class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
 
 
 class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
-    """What a member reports about the messages from a peer from which it expects some.
+    """A member's view of its link to a peer from which it expects messages.
 
     Attributes:
-        contact_ns: A message arrived at this time or later; None if no message is known.
-        quiet_ns: No message has arrived since this time; None if unknown.
-        is_failing: The member's last requests to the peer have failed.
-        counts: From a leader: the last `KEPT_COUNTS` reports without a gap, oldest first.
-        errors: How many requests have failed in a row.
-        refused_ns: When a report last had new refusals among these errors.
+        contact_ns: A lower bound on the arrival time of the last message, or None if no message is known.
+        quiet_ns: The time since which no message has arrived, or None if unknown.
+        is_failing: Whether the most recent requests to the peer failed.
+        counts: The last `KEPT_COUNTS` consecutive samples, oldest first. Only reported by leaders.
+        errors: The number of consecutive failed requests.
+        refused_ns: The time of the last report in which those failures included new refusals.
     """
 
     contact_ns: EpochNs | None = None
@@ -270,18 +275,18 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_latency_only(self) -> bool:
-        """Whether the report has round trips, but does not say if the peer still responds."""
+        """Whether the report includes latencies but does not indicate whether the peer is still responding."""
         return bool(self.counts) and self.quiet_ns is None and not self.is_failing
 
 
 class DiskWrites(Struct, frozen=True, gc=False):
-    """How long the writes of one kind took.
+    """Latency statistics for one kind of disk write.
 
     Attributes:
         name: The kind of write.
-        stats: The count and the latencies.
-        slow: How many writes took so long that they disturb the cluster.
-        recommended_ms: The limit for the 99th percentile, according to the documentation of the source.
+        stats: The count and latencies.
+        slow: The number of writes that were slow enough to affect the cluster.
+        recommended_ms: The maximum p99 latency recommended by the server's documentation.
     """
 
     name: Text
@@ -291,46 +296,46 @@ class DiskWrites(Struct, frozen=True, gc=False):
 
 
 class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A member's own metrics. None means unknown.
+    """A sample of a member's metrics. None means unknown.
 
     Attributes:
         at_ns: The time of the measurement.
         since_ns: The start of the interval that the counts cover. If it is None, the counts are 0.
-        delay_ms: How much longer the response took than the network explains.
-        pending: The writes of the member's clients that wait to be applied.
-        failed: The writes of the member's clients that failed.
-        syncs: How often the log was synced to the disk.
-        sync_ms: How long a sync took on average.
+        delay_ms: The response time in excess of network latency.
+        pending: The number of client writes on this member that are waiting to be applied.
+        failed: The number of client writes on this member that failed.
+        syncs: The number of times the log was synced to disk.
+        sync_ms: The mean sync duration.
         writes: The latencies of each kind of disk write.
-        late_heartbeats: The heartbeats that the member sent late.
-        sent_bytes: The size of the Raft messages to peers, without what only keeps the links open.
-        links: At most this many links to peers worked during the whole time since `links_since_ns`.
+        late_heartbeats: The number of heartbeats sent late.
+        sent_bytes: The size of the Raft messages sent to peers, excluding keepalive traffic.
+        links: An upper bound on the number of peer links that worked continuously since `links_since_ns`.
         links_since_ns: The start of the interval that `links` covers.
         size_bytes: The size of the database file.
-        used_bytes: The part of the file that has data. New data fills the rest first.
-        quota_bytes: The size beyond which the file cannot grow.
+        used_bytes: The space in use within the file. Free space is reused before the file grows.
+        quota_bytes: The maximum size of the file.
         is_defragmenting: Whether the database is being defragmented.
         is_receiving_snapshot: Whether the member is receiving a snapshot.
-        round_trips_ms: (name, round trip) for each peer that responded, if the member published a new value.
-        snapshot_ms: How long saving a snapshot took on average; None if no snapshot was saved.
-        memory_bytes: The resident memory of the process, with the parts of the database that are mapped.
+        round_trips_ms: (name, round-trip time) for each peer that responded, if the member published a new value.
+        snapshot_ms: The mean time to save a snapshot, or None if none was saved.
+        memory_bytes: The resident memory of the process, including memory-mapped database pages.
         open_files: The number of open files and connections.
         max_open_files: The limit for `open_files`.
-        keys: How many keys exist now, without their old versions.
-        watchers: The watchers of the member's own clients.
-        slow_watchers: How many of these watchers are behind.
-        compact_revision: The revision up to which the history is compacted, or is being compacted; 0 for never.
+        keys: The current number of keys, excluding old versions.
+        watchers: The number of watchers on this member.
+        slow_watchers: The number of watchers that are lagging.
+        compact_revision: The target revision of the latest or ongoing compaction, or 0 if never compacted.
         compaction_steps: The number of batches in which old versions were deleted.
-        compaction_ms: How long these batches blocked writes in all.
+        compaction_ms: The total time for which these batches blocked writes.
         compactions: The number of finished compactions.
-        index_pause_ms: How long the finished compactions of the index took.
-        puts: The number of keys that were written through any member.
-        put_bytes: The size of these keys with their values.
-        client_bytes: The size of all that was sent to clients, including reads, watches and backups.
-        reads: The number of reads by clients.
+        index_pause_ms: The duration of the finished index compactions.
+        puts: The number of keys written through any member.
+        put_bytes: The total size of these keys and their values.
+        client_bytes: The total data sent to clients, including reads, watches and backups.
+        reads: The number of client reads.
         watch_responses: The number of responses sent to watchers.
         watch_events: The number of events in these responses.
-        backup_parts: The number of parts of backups sent to clients.
+        backup_parts: The number of backup chunks sent to clients.
     """
 
     at_ns: EpochNs
@@ -373,7 +378,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_at_file_limit(self) -> bool:
-        """Whether the member has at most `RESERVED_FILES` free file descriptors; False if that is unknown.
+        """Whether the member has at most `RESERVED_FILES` free file descriptors. False if unknown.
 
         The member then accepts no new clients, but still serves connected clients.
         """
@@ -381,14 +386,14 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Usage(Struct, frozen=True, gc=False, array_like=True):
-    """One sample of `MemberReport.trend`, which is kept for longer than a whole `Measurement`.
+    """A resource usage sample in `MemberReport.trend`, retained for longer than a full `Measurement`.
 
     `revision` is as in `MemberStatus`, and the other fields are as in `Measurement`. None means unknown.
 
     Attributes:
         at_ns: The time of the sample.
         size_bytes: The size of the database file.
-        used_bytes: The part of the file that has data.
+        used_bytes: The space in use within the file.
         memory_bytes: The resident memory of the process.
     """
 
@@ -403,13 +408,13 @@ class Usage(Struct, frozen=True, gc=False, array_like=True):
 
 
 class PeerRoundTrip(Struct, frozen=True, gc=False):
-    """The average round trip to a peer, as a member has measured it.
+    """The mean round-trip time from a member to one of its peers.
 
     Attributes:
         ms: The latest value.
-        before_ms: The previous value, about 30 s earlier; 0 if unknown.
-        usual_ms: The round trip was at most this long at some time since the member started.
-        first_ns: When the first value for this peer arrived.
+        before_ms: The previous value, from about 30 s earlier, or 0 if unknown.
+        usual_ms: The baseline, an upper bound on the lowest round-trip time since the member started.
+        first_ns: The arrival time of the first value for this peer.
     """
 
     ms: float
@@ -419,22 +424,22 @@ class PeerRoundTrip(Struct, frozen=True, gc=False):
 
 
 class Certificate(Struct, frozen=True, gc=False):
-    """The TLS certificate that a server presents: until when it is valid, in seconds since the epoch.
+    """The expiry time of a server's TLS certificate, in seconds since the epoch.
 
-    Fields in nanoseconds would not do: they end in 2262, and are shifted if this machine's clock is corrected.
+    Nanosecond fields are unsuitable because they overflow in 2262 and are shifted when the local clock is adjusted.
     """
 
     expires_s: Annotated[int, Meta(ge=0, le=LAST_TIME_S)]
 
 
 class DataHash(Struct, frozen=True, gc=False):
-    """The hash of all data of a member, from its last compaction up to a revision.
+    """A hash of a member's data from its last compaction up to a given revision.
 
     Attributes:
         hash: The hash as the member reported it.
         revision: The last revision that the hash covers.
         compact_revision: The revision of the last compaction. Hashes are only comparable if it is the same.
-        comparison: The same number for the hashes that were requested together, and higher for later requests.
+        comparison: An increasing sequence number shared by hashes that were requested together.
     """
 
     hash: Text
@@ -447,9 +452,9 @@ class Restart(Struct, frozen=True, gc=False):
     """A restart of a member's process.
 
     Attributes:
-        after_ns: The restart happened later than this time.
-        old_uptime_ns: The uptime before the restart; None if unknown.
-        new_uptime_ns: The uptime after the restart; None if unknown.
+        after_ns: An exclusive lower bound on the time of the restart.
+        old_uptime_ns: The uptime before the restart, or None if unknown.
+        new_uptime_ns: The uptime after the restart, or None if unknown.
     """
 
     after_ns: EpochNs
@@ -458,37 +463,39 @@ class Restart(Struct, frozen=True, gc=False):
 
 
 class MemberReport(Struct, frozen=True, gc=False):
-    """Everything that one server has reported about its member. A part that did not change stays the same object.
+    """The accumulated data that one server has reported about its member.
+
+    Unchanged fields keep their object identity across updates.
 
     Attributes:
-        node: The member's id; None until it is known, which can be before the first status.
-        cluster_id: The id of the member's cluster; "" if unknown.
-        status: The last status.
-        statuses: The last `KEPT_STATUSES` statuses of this process, oldest first, including `status`.
-        role: The latest role, from a status or a pushed change, with the observation that showed it first.
-        other_role: The latest state as the server wrote it, if `role` is unknown; otherwise "".
-        term: The latest term, likewise; None after a change of role that did not name its term.
-        stopped: The server's report that the member is stopped; None once a status follows.
-        timed_out: The last status request, if it timed out although the server responds to other requests; None once a
-            status follows.
-        members: The member list, sorted by id, with the observation that showed it first on this connection. It
-            includes the member itself, unless the member does not list itself.
-        lists_itself_twice: Another member in the list has the same id.
-        hides_members: The server or a proxy does not pass on the list, so `members` has only those that have responded.
-        contacts: The contact with each peer, by peer. A report from before the present role does not count.
-        measurements: The last `KEPT_MEASUREMENTS` measurements of this process, oldest first.
-        measured: The observation of the last measurement.
-        trend: The usage, also before a restart: every 5 s for 3 min, and before that every minute for an hour.
-        round_trips: The latest round trip of this process to each peer, by `ListedMember.member_id`.
-        started_ns: When the process started, with the last observation that showed its uptime.
-        restart: The last restart that was seen.
-        latency: The latency of the member's RPCs, as a leader or candidate.
+        node: The member's ID, or None until it is known. May be set before the first status.
+        cluster_id: The cluster ID, or "" if unknown.
+        status: The latest status.
+        statuses: The last `KEPT_STATUSES` statuses of the current process, oldest first, including `status`.
+        role: The latest role from a status or pushed change, with the observation that first reported it.
+        other_role: The raw state reported by the server if `role` is unknown, otherwise "".
+        term: The latest term, tracked like `role`. None after a role change that did not include a term.
+        stopped: The server's report that the member is stopped. Cleared by the next status.
+        timed_out: The last status request, if it timed out while other requests succeeded. Cleared by the next status.
+        members: The member list sorted by ID, with the observation that first reported it on this connection. Includes
+            the member itself unless its server omits it.
+        lists_itself_twice: Whether another entry in the list has this member's ID.
+        hides_members: Whether the server or a proxy withholds the list, so `members` only contains members that have
+            responded.
+        contacts: The link status of each peer. Reports that predate the current role are ignored.
+        measurements: The last `KEPT_MEASUREMENTS` measurements of the current process, oldest first.
+        measured: The observation containing the latest measurement.
+        trend: Usage samples, kept across restarts: every 5 s for the last 3 min, and every minute for the last hour.
+        round_trips: The current process's latest round-trip time to each peer, by `ListedMember.member_id`.
+        started_ns: The process start time, with the latest observation that reported its uptime.
+        restart: The last observed restart.
+        latency: The member's RPC latency as a leader or candidate.
         uptime: The last reported uptime.
-        uptime_history: The last reported runs of the process.
+        uptime_history: The last reported history of process runs.
         snapshot: The latest snapshot.
         metrics: The latest value of each custom metric.
-        certificate: The TLS certificate of the server.
-        data_hashes: The hashes from the last data comparisons, oldest first.
+        certificate: The server's TLS certificate.
+        data_hashes: The hashes from recent data comparisons, oldest first.
     """
 
     node: str | None = None
@@ -516,25 +523,25 @@ class MemberReport(Struct, frozen=True, gc=False):
     snapshot: Sourced[Snapshot] | None = None
     metrics: Sourced[CustomMetrics] | None = None
     lacking_metrics_ns: Mapping[str, EpochNs] = MappingProxyType({})
-    """The `metrics` that the latest message left out: maps each name to its last arrival."""
+    """Last arrival time of each custom metric that was missing from the latest message, by name."""
     means: dict[str, float] | None = None
-    """The `Metric.mean` of each histogram or summary by name, from the last message with a mean; None before that."""
+    """The `Metric.mean` of each histogram or summary by name, from the latest message that had one, or None."""
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
 
     def has_role(self, role: Role) -> bool:
-        """Return whether `role` is the last role that was reported, and the member was not stopped since."""
+        """Return whether the member last reported this role and has not stopped since."""
         return self.stopped is None and self.role is not None and self.role.value is role
 
     @property
     def reports_on_peers(self) -> bool:
-        """Whether `contacts` shows for any peer if it responds."""
+        """Whether `contacts` includes liveness information for at least one peer."""
         contacts = () if self.contacts is None else self.contacts.value.values()
         return any(contact.quiet_ns is not None or contact.is_failing for contact in contacts)
 
     @property
     def present_term(self) -> int | None:
-        """The latest reported Raft term; None before the first, or after a role change that did not name its term."""
+        """The latest reported Raft term, or None if there is none yet or the last role change omitted it."""
         return None if self.term is None else self.term.value
 
     @property
@@ -545,7 +552,7 @@ class MemberReport(Struct, frozen=True, gc=False):
 
     @property
     def reported_ns(self) -> EpochNs:
-        """When `last_report` was received; 0 if there is no report."""
+        """The time `last_report` was received, or 0 if there is no report."""
         if self.stopped is not None:
             return self.stopped.received_ns
         return max(0 if self.role is None else self.role.at_ns, 0 if self.status is None else self.status.at_ns)
@@ -554,7 +561,7 @@ class MemberReport(Struct, frozen=True, gc=False):
 def with_status(report: MemberReport, status: MemberStatus, observation: Observation) -> MemberReport:
     """Return a copy of `report` with the `status` that `observation` reported.
 
-    The role, the term and the history of statuses are updated, and `stopped` and `timed_out` are cleared.
+    The role, the term and the status history are updated, and `stopped` and `timed_out` are cleared.
     """
     role = report.role if report.has_role(status.role) else Sourced(status.role, observation)
     is_same_term = status.term is None or status.term == report.present_term

@@ -1,4 +1,4 @@
-"""One line of English for each message of a gateway."""
+"""One-line, human-readable summaries of gateway messages."""
 
 from functools import singledispatch
 
@@ -27,12 +27,12 @@ from helios_protocol.timestamps import parse_duration
 
 @singledispatch
 def message_summary(body: Body) -> str:
-    """Return the line for the timeline. For a type without a function below, it has the keys and their values."""
+    """Summarize a message for the timeline. Types without a registered formatter are shown as key-value pairs."""
     return ", ".join(f"{key} {value}" for key, value in (body.record() or {}).items())
 
 
 def stats_summary(stats: Stats) -> str:
-    """Return the average, the 99th percentile or else the minimum, and the maximum as text."""
+    """Format the average, p99 and maximum latency. Show the minimum instead if p99 is unavailable."""
     if not stats.count:
         return UNKNOWN  # without samples, the zeros are not measurements
     p99 = "" if stats.p99_value_ms is None else f", p99 {latency_text(stats.p99_value_ms)}"
@@ -42,7 +42,7 @@ def stats_summary(stats: Stats) -> str:
 
 @message_summary.register
 def _uptime(uptime: Uptime) -> str:
-    """Return a line like `up 3 min 5 s, session 2, 4 h in total`, without the totals that were not reported."""
+    """Return a line like `up 3 min 5 s, session 2, 4 h in total`, omitting unreported totals."""
     sessions = "" if uptime.total_sessions is None else f", session {uptime.total_sessions}"
     total = "" if uptime.total_uptime is None else f", {_uptime_text(uptime.total_uptime)} in total"
     return f"up {_uptime_text(uptime.current_uptime)}{sessions}{total}"
@@ -77,7 +77,7 @@ def _metric(name: str, metric: Metric) -> str:
 
 @message_summary.register
 def _status(status: Status) -> str:
-    """Return a line like `Follower, term 5, commit 120, leader node1, 2 peers`, without the unknown parts."""
+    """Return a line like `Follower, term 5, commit 120, leader node1, 2 peers`, omitting unknown parts."""
     parts = [status.state or "state unknown"]
     if status.term is not None:
         parts.append(f"term {status.term}")
@@ -108,7 +108,7 @@ def _peer_change(change: PeerChange) -> str:
 
 @message_summary.register
 def _latency(latency: Latency) -> str:
-    """Return one line with the `stats_summary` per kind of RPC, or else per peer, or `no latency reported`."""
+    """Summarize latency per RPC type, falling back to per-peer values or `no latency reported`."""
     by_name = dict(latency.aggregated or {})
     if not by_name and latency.peers:
         for name in sorted(latency.peers, key=name_order):
@@ -121,7 +121,7 @@ def _latency(latency: Latency) -> str:
 
 @message_summary.register
 def _custom_metrics(message: CustomMetrics) -> str:
-    """Return up to four metrics with values, a count of the rest, and up to four removed names; or `no metrics`."""
+    """List up to four metric values, the number omitted, and up to four removed metrics."""
     shown = [_metric(name, metric) for name, metric in list(message.metrics.items())[:4]]
     if len(message.metrics) > len(shown):
         shown.append(f"{len(message.metrics) - len(shown)} more")
@@ -137,7 +137,6 @@ def _server_error(message: ServerError) -> str:
 
 @message_summary.register
 def _pong(_message: Pong) -> str:
-    """Return `pong`."""
     return "pong"
 
 
@@ -149,11 +148,11 @@ def _unknown(message: Unknown) -> str:
 
 @message_summary.register
 def _malformed(message: Malformed) -> str:
-    """Return why decoding failed, a colon, and the raw text, which is not sanitized for display."""
+    """Return the decoding error followed by the unsanitized raw text."""
     return f"{message.reason}: {message.raw}"
 
 
 def _uptime_text(sent: str) -> str:
-    """Return a Go duration as people read it; any other text unchanged."""
+    """Format a Go duration for display. Return the input unchanged if it cannot be parsed."""
     duration_ns = parse_duration(sent)
     return sent if duration_ns is None else age_text(duration_ns)

@@ -1,7 +1,7 @@
-"""Observations: what arrived from a gateway at one point in time.
+"""Observations: raw, timestamped inputs such as frames, REST responses, connection changes and ticks.
 
-They are the only input of the fold. A live session produces them and a recording contains them, and nothing that uses
-them has to know the difference. They contain the raw text, which is decoded whenever it is needed.
+They are the reducer's only input, and look the same whether they come from a live session or a recording. They store
+raw text, which is decoded on demand.
 """
 
 from collections.abc import Mapping
@@ -16,18 +16,18 @@ from helios_desktop.core.model.formatting import age_text
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, TimeKind
 
 STATUS_PERIOD_S: Final = 5.0
-"""A Helios gateway sends a status this often (guide, "Status Update")."""
+"""Interval between status messages from a Helios gateway (protocol docs, "Status Update")."""
 STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
 Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
-"""JSON allows larger numbers, but no time is larger."""
+"""Signed 64-bit integer. JSON allows larger numbers, but every valid timestamp fits."""
 MAX_SLOWDOWN: Final = 4
-"""Sessions can poll this many times less often than usual. Beyond this, the graphs of metrics would have gaps."""
+"""Maximum polling interval multiplier. Slower polling would leave gaps in the metric graphs."""
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
-"""This is the `observer` of ticks, which come from the monitor itself."""
+"""Observer name for ticks, which the monitor generates itself."""
 
 HELIOS_SOURCE: Final = "helios"
-"""This is the name of the source of each address and observer that names no other."""
+"""Default source name for addresses and observers."""
 LOG_SOURCE: Final = "etcd logs"
 """Source name of the observations that versions before 0.9.0 imported from etcd logs."""
 
@@ -36,24 +36,24 @@ class Kind(StrEnum):
     """The type of an observation, which determines what its `text` contains."""
 
     FRAME = "frame"  # a text frame from the gateway
-    SENT = "sent"  # a text frame that we sent: a ping, a subscribe. If we poll: how often we do so from now on
+    SENT = "sent"  # an outgoing text frame (ping, subscribe) or, when polling, the new poll rate
     REST = "rest"  # an HTTP response; `source` names the request
     LOG = "log"  # only in recordings from before 0.9.0: an etcd log line as JSON; `source` is its `file:line`
     CONNECTION = "connection"  # a `ConnectionChange` as JSON
-    TICK = "tick"  # comes once per second; no text, or a `ClockChange` as JSON. With a `source`: a `LastSeen`
+    TICK = "tick"  # once per second; empty, a `ClockChange` as JSON, or a `LastSeen` if `source` is set
 
 
 class Observation(Struct, frozen=True, gc=False):
-    """A text that was received from a gateway, or sent to it.
+    """A raw, timestamped input to the reducer, such as a message received from or sent to a gateway.
 
     Attributes:
-        observer: The name of the gateway's session: the node in `?node=`, otherwise host:port; `MONITOR` for a tick.
-        epoch: The number of the connection, from 1 on; 0 before the first.
-        received_ns: The wall-clock time, as `EpochNs`. It never falls within one recording session.
-        kind: What the text is.
-        text: The raw text, not decoded.
-        source: For a REST response, the method, path and query, without any secret; for a log, `file:line`.
-        status: For a REST response, the HTTP status; otherwise 0.
+        observer: The session name: the `?node=` value if present, otherwise host:port. `MONITOR` for ticks.
+        epoch: The 1-based connection number, or 0 before the first connection.
+        received_ns: The wall-clock time, as `EpochNs`. Never decreases within a recording session.
+        kind: The observation type.
+        text: The raw, undecoded text.
+        source: The method, path and query (without secrets) for a REST response, or `file:line` for a log.
+        status: The HTTP status of a REST response, otherwise 0.
     """
 
     observer: str
@@ -66,7 +66,7 @@ class Observation(Struct, frozen=True, gc=False):
 
 
 class Phase(StrEnum):
-    """The state of a connection. It is called phase because Raft has states as well."""
+    """Connection state, called a phase to avoid confusion with Raft states."""
 
     IDLE = "idle"  # has not connected yet
     AUTHENTICATING = "authenticating"  # logging in
@@ -80,15 +80,15 @@ class Phase(StrEnum):
 
 
 FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
-"""These phases follow a connection or an attempt that has failed."""
+"""Phases that follow a lost connection or failed attempt."""
 RECEIVING: Final = frozenset({Phase.LIVE, Phase.POLLING})
-"""In these phases, status messages are expected."""
+"""Phases in which status messages are expected."""
 CONNECTED: Final = RECEIVING | {Phase.SYNCING}
-"""In these phases, a WebSocket is open, or REST responses arrive instead."""
+"""Phases in which a WebSocket is open or REST polling is working."""
 
 
 class Cause(StrEnum):
-    """Why the phase of a connection changed."""
+    """Reason for a connection phase change."""
 
     NONE = ""
     ASKED = "asked"  # the user connected, reconnected or disconnected
@@ -99,13 +99,13 @@ class Cause(StrEnum):
     NO_RESPONSE = "no_response"  # the machine accepts connections, but the server does not respond
     TLS = "tls"  # an untrusted certificate, or a port without TLS
     PROXY = "proxy"  # the configured proxy is unreachable, or refuses the connection
-    INTERCEPTED = "intercepted"  # a proxy or a web server has sent a redirect, a refusal or a page of its own
+    INTERCEPTED = "intercepted"  # a proxy or web server returned its own redirect, error or page
     PLAIN_TEXT = "plain_text"  # a secret would be sent unencrypted, which is not allowed
     BAD_CREDENTIALS = "bad_credentials"  # 401, after one fresh login
     NOT_ADMIN = "not_admin"  # 403
     NOT_FOUND = "not_found"  # 404: a wrong address, or a node that the gateway does not know
     NOT_HELIOS = "not_helios"  # there is a server, but not a Helios gateway
-    OTHER_CLUSTER = "other_cluster"  # the member that had this address at an earlier start is not found there
+    OTHER_CLUSTER = "other_cluster"  # the member that had this address in a previous run is no longer there
     TOO_MANY_LOGINS = "too_many_logins"  # the response to a login was 429
     REST_REFUSED = "rest_refused"  # the WebSocket works, but REST requests are refused, so their data is missing
     SERVER_ERROR = "server_error"  # 5xx, and 429 except for a login
@@ -114,22 +114,22 @@ class Cause(StrEnum):
     REVOKED = "revoked"  # close code 4403: the session was ended, or the user lost the role
     TOO_SLOW = "too_slow"  # close code 4408: we read too slowly, and messages were dropped
     TOO_MANY = "too_many"  # close code 4429: we sent too many messages
-    UPDATE_NEEDED = "update_needed"  # close code 4426: the recorder has a later version
+    UPDATE_NEEDED = "update_needed"  # close code 4426: the recorder runs a newer version
     SILENT = "silent"  # no data and no response to pings
     HUB_NOT_RUNNING = "hub_not_running"  # connected, but no response even to the first ping (wire.md §2)
     RAFT_NOT_ENABLED = "raft_not_enabled"  # pongs but no status, and REST reports why
     NO_STATUS = "no_status"  # pongs but no status, and REST does not report why
-    STATUS_TIMED_OUT = "status_timed_out"  # the metrics respond, but the status does not
-    STATUS_BY_REST = "status_by_rest"  # pongs, but a status only over REST
+    STATUS_TIMED_OUT = "status_timed_out"  # metrics requests succeed, but status requests time out
+    STATUS_BY_REST = "status_by_rest"  # pongs arrive, but the status is only available over REST
     SOCKET_BLOCKED = "socket_blocked"  # REST works, but a proxy blocks WebSockets
     MESSAGE_TOO_BIG = "message_too_big"  # a message exceeded our size limit
-    TOO_MUCH_DATA = "too_much_data"  # the server exceeded what it can add to the journal per minute
+    TOO_MUCH_DATA = "too_much_data"  # the server exceeded its per-minute journal quota
     ADDRESS_REMOVED = "address_removed"  # the user removed the address while the monitor was running
     UNAPPROVED = "unapproved"  # the host or its TLS settings are outside the scope of the stored secret
     UNSUPPORTED = "unsupported"  # this installation cannot connect to such an address
     SLOW_LINK = "slow_link"  # data arrives, but so slowly that messages are late
-    SLEPT = "slept"  # this machine was asleep, or the program was frozen
-    INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
+    SLEPT = "slept"  # the host was asleep, or the process was frozen
+    INTERNAL_ERROR = "internal_error"  # an unexpected exception in the application
 
     # Only in recordings made over SSH, by 0.8.0 and earlier
     SSH_UNREACHABLE = "ssh_unreachable"
@@ -142,12 +142,12 @@ class Cause(StrEnum):
 
 
 class Diagnosis(StrEnum):
-    """What exactly is wrong, if more is known than the `Cause`. It is set where the error arrives.
+    """A more specific explanation of a connection failure than its `Cause`. Set where the error is caught.
 
     Attributes:
-        REPLACED: The address has worked before, and now something other than the server responds there.
-        WEB_PAGE: A web page arrived in place of the API's response.
-        UNKNOWN_ISSUER: The CA of the server's certificate is not among the trusted ones.
+        REPLACED: The address worked before, but a different service now responds there.
+        WEB_PAGE: A web page was returned instead of an API response.
+        UNKNOWN_ISSUER: The server certificate was issued by an untrusted CA.
         CLIENT_CERTIFICATE_FOR_SERVERS: The certificate does not allow client authentication.
         REVISION_COMPACTED: The server no longer has the requested revision.
     """
@@ -155,24 +155,24 @@ class Diagnosis(StrEnum):
     NONE = ""
     PORT_WITHOUT_TLS = auto()
     PORT_REQUIRES_TLS = auto()
-    PORT_MAY_REQUIRE_TLS = auto()  # it closed a plain connection without a response
-    LOCAL_PORT = auto()  # it is unknown whether this port of this machine is a tunnel
-    FORWARDED_PORT = auto()  # a member has responded at this address, which is not its own
+    PORT_MAY_REQUIRE_TLS = auto()  # the server closed a plaintext connection without responding
+    LOCAL_PORT = auto()  # a local port that may or may not be a tunnel
+    FORWARDED_PORT = auto()  # a member has responded here, but advertises a different address
     PROXY_NEEDS_LOGIN = auto()
     LOGIN_REQUIRED = auto()  # the server refused a client without credentials
-    USER_REQUIRED = auto()  # a member wants the token of a user. It has not refused a password
+    USER_REQUIRED = auto()  # the member requires a user token; no password was rejected
     TOKEN_EXPIRED = auto()
     TOKEN_REFUSED = auto()
-    NEW_TOKEN_REFUSED = auto()  # a login has just issued it
-    UPGRADE_REFUSED = auto()  # the login has worked, but the request for a WebSocket has not
+    NEW_TOKEN_REFUSED = auto()  # the token was just issued by a login
+    UPGRADE_REFUSED = auto()  # login succeeded, but the WebSocket upgrade failed
     REPLACED = auto()
-    LOGIN_INTERCEPTED = auto()  # a proxy has refused the login, or has replaced the server's refusal
-    BAD_GATEWAY = auto()  # a reverse proxy does not reach the server
+    LOGIN_INTERCEPTED = auto()  # a proxy rejected the login or replaced the server's rejection
+    BAD_GATEWAY = auto()  # a reverse proxy cannot reach the server
     WEB_PAGE = auto()
     REDIRECTS_TO_TLS = auto()
     SERVER_CERTIFICATE_EXPIRED = auto()
     SERVER_CERTIFICATE_NOT_YET_VALID = auto()
-    SERVER_CERTIFICATE_UNTRUSTED = auto()  # for a reason without a value of its own
+    SERVER_CERTIFICATE_UNTRUSTED = auto()  # any other verification failure
     UNKNOWN_ISSUER = auto()
     WRONG_SERVER_NAME = auto()
     CA_EXPIRED = auto()
@@ -182,7 +182,7 @@ class Diagnosis(StrEnum):
     CLIENT_CERTIFICATE_NOT_YET_VALID = auto()
     CLIENT_CERTIFICATE_FOR_SERVERS = auto()
     CLIENT_CERTIFICATE_REJECTED = auto()
-    PLUGIN_BLOCKS_SOCKET = auto()  # `http_access` of the Go gateway (wire.md §2)
+    PLUGIN_BLOCKS_SOCKET = auto()  # the Go gateway's `http_access` plugin (wire.md §2)
     REVISION_COMPACTED = auto()
     SSH_REMOVED = auto()
     ETCD_EXTRA_MISSING = auto()
@@ -194,11 +194,11 @@ class Diagnosis(StrEnum):
 
 
 class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
-    """How the cluster's own command line tool reaches a server, for the commands of advice. It contains no secret.
+    """Connection options for the cluster's own CLI tool, used in suggested commands. Contains no secrets.
 
     Attributes:
-        options: The tool's options, by their names without dashes. Files are only named.
-        host: The SSH host on which `options` apply, in recordings from 0.8.0 and earlier; otherwise "".
+        options: The option values, keyed by name without leading dashes. Files are referenced by path only.
+        host: The SSH host on which `options` apply. Only set in recordings from 0.8.0 and earlier.
     """
 
     options: Mapping[str, str] = MappingProxyType({})
@@ -206,21 +206,21 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The text of a CONNECTION observation.
+    """Payload of a CONNECTION observation.
 
     Attributes:
         phase: The new phase.
-        cause: Why the phase changed.
-        detail: The error of the system or the server, without secrets.
-        attempt: How many attempts have failed in a row.
-        retry_at_ns: When the next attempt starts, in backoff.
-        token_expires_at_ns: When the present token expires.
-        login_path: The path at which the last login worked; "" before the first login.
-        source: The name of the source in the registry; "" keeps the known source, which is at first Helios.
-        node: The member for which a member list has named this address, until a server has responded there.
-        slowdown: The session polls this many times less often than usual. It is ignored without a `source`.
-        tool: The access as of the last connection that worked. It is ignored without a `source`.
-        diagnosis: What exactly is wrong, if known. Recordings of 0.2.0 have none.
+        cause: The reason for the change.
+        detail: The OS or server error message, without secrets.
+        attempt: The number of consecutive failed attempts.
+        retry_at_ns: The time of the next attempt, during backoff.
+        token_expires_at_ns: The expiry time of the current token.
+        login_path: The path of the last successful login, or "" before the first.
+        source: The registered source name, or "" to keep the current source (initially Helios).
+        node: The member expected at this address according to a member list. Used until a server responds.
+        slowdown: The polling interval multiplier. Ignored unless `source` is set.
+        tool: The CLI options from the last successful connection. Ignored unless `source` is set.
+        diagnosis: The specific failure, if known. Absent in 0.2.0 recordings.
     """
 
     phase: Phase
@@ -242,13 +242,13 @@ _encode = msgspec.json.Encoder().encode
 
 
 def connection_observation(observer: str, epoch: int, received_ns: EpochNs, change: ConnectionChange) -> Observation:
-    """Return an observation of a changed connection.
+    """Create a CONNECTION observation.
 
     Args:
-        observer: The name of the session, as in `Observation`.
-        epoch: The number of the connection, from 1 on; 0 before the first.
+        observer: The session name, as in `Observation`.
+        epoch: The 1-based connection number, or 0 before the first connection.
         received_ns: The time of the change.
-        change: Becomes the text of the observation, as JSON.
+        change: The payload, which is encoded as JSON.
     """
     return Observation(observer, epoch, received_ns, Kind.CONNECTION, _encode(change).decode())
 
@@ -259,7 +259,7 @@ def connection_change(observation: Observation) -> ConnectionChange:
 
 
 class ClockChange(Struct, frozen=True, gc=False):
-    """This machine's clock was corrected by `by_ns`, which is negative if it was set back."""
+    """An adjustment of the local clock. `by_ns` is negative if the clock was set back."""
 
     by_ns: DurationNs
 
@@ -270,7 +270,7 @@ class ClockChange(Struct, frozen=True, gc=False):
         return f"this machine's clock was set {direction} by {age_text(seconds * NS)}"
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object whose only key, `by_s`, has the correction in seconds; negative for a clock set back."""
+        """Return a JSON object with `by_s`, the adjustment in seconds (negative if the clock was set back)."""
         return {"by_s": round(self.by_ns / NS, 3)}
 
 
@@ -278,11 +278,11 @@ _decode_clock_change = msgspec.json.Decoder(ClockChange).decode
 
 
 def tick(at_ns: EpochNs, clock_change: ClockChange | None = None) -> Observation:
-    """Return the observation that a second has passed. It is recorded, so that a replay shows the same timeouts.
+    """Create a once-per-second tick observation. Ticks are recorded so that replay reproduces the same timeouts.
 
     Args:
-        at_ns: The current time, after any correction of the clock.
-        clock_change: How the clock was corrected since the last tick; None if it was not.
+        at_ns: The current time, after any clock adjustment.
+        clock_change: The clock adjustment since the last tick, if any.
     """
     return Observation(
         observer=MONITOR,
@@ -294,5 +294,5 @@ def tick(at_ns: EpochNs, clock_change: ClockChange | None = None) -> Observation
 
 
 def clock_change(observation: Observation) -> ClockChange | None:
-    """Return how the clock was corrected before a tick; None if it was not. Raises `msgspec.MsgspecError`."""
+    """Decode a tick's clock adjustment, if any. Raises `msgspec.MsgspecError` if the payload is invalid."""
     return _decode_clock_change(observation.text) if observation.text and not observation.source else None

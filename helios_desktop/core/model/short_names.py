@@ -1,4 +1,4 @@
-"""Short names of members, for views that have no room for `ip-10-0-12-214.eu-west-1.compute.internal`.
+"""Abbreviate long member names such as `ip-10-0-12-214.eu-west-1.compute.internal` for display.
 
 Commands, tooltips and exported data keep the full names.
 """
@@ -9,17 +9,17 @@ from functools import lru_cache
 from typing import Final
 
 _NUMERIC_END: Final = re.compile(r"\.\d+(:\d+)?$")
-"""An IP address or a version number has dots, but no domain."""
+"""Pattern for IP addresses and version numbers, which contain dots but have no domain."""
 
 
 class ShortNames:
-    """The names of the members of one cluster, without the domain that all of them share.
+    """Abbreviator that strips the common domain from a cluster's member names.
 
     Args:
         names: The full names of all members.
 
     Attributes:
-        domain: What is dropped, such as `eu-west-1.compute.internal`; "" if the names share no domain.
+        domain: The stripped domain, such as `eu-west-1.compute.internal`, or "" if there is none.
     """
 
     def __init__(self, names: frozenset[str]) -> None:
@@ -31,7 +31,7 @@ class ShortNames:
 
     @property
     def label(self) -> str:
-        """The domain as a view shows it once, such as `*.eu-west-1.compute.internal`; "" if there is none."""
+        """The common domain as a display label, such as `*.eu-west-1.compute.internal`, or "" if there is none."""
         return f"*{self._suffix}" if self.domain else ""
 
     def of(self, name: str) -> str:
@@ -39,13 +39,13 @@ class ShortNames:
         return name.removesuffix(self._suffix) or name
 
     def shorten(self, text: str) -> str:
-        """Return a sentence with short names. Do not pass commands, which need the full ones."""
+        """Abbreviate all member names in `text`. Do not use this on commands, which need the full names."""
         return self._in_text.sub("", text) if self.domain else text
 
     def fit(self, name: str, fits: Callable[[str], bool]) -> str:
-        """Return the short name, cut with "…" until `fits` accepts it.
+        """Return the short name, elided with "…" until `fits` accepts it.
 
-        The prefix that all members share is cut first, and only then the end, so the first difference stays.
+        The members' common prefix is elided before the end of the name, so the distinguishing part stays visible.
         """
         short = self.of(name)
         if fits(short):
@@ -64,7 +64,7 @@ class ShortNames:
 
 
 def short_names(names: Iterable[str]) -> ShortNames:
-    """Return the short names for all members of a cluster. The result is cached, so a view can ask at each paint."""
+    """Return the `ShortNames` for a cluster's members. Cached, so it is cheap to call on every paint."""
     return _cached(frozenset(names))
 
 
@@ -83,8 +83,8 @@ def _shared_domain(names: frozenset[str]) -> str:
 
 
 def common_prefix(texts: Sequence[str]) -> str:
-    """Return the longest text with which all `texts` begin. There must be at least one."""
-    # All others are sorted between these two, and so share at least as much with them.
+    """Return the longest common prefix of a non-empty sequence of strings."""
+    # All other strings sort between these two, so they share the same prefix.
     first = min(texts)
     last = max(texts)
     for index, letter in enumerate(first):

@@ -1,4 +1,4 @@
-"""Builds English sentences from phrases, names and counts."""
+"""Text helpers for capitalisation, pluralisation and lists of names."""
 
 import re
 from collections.abc import Sequence
@@ -8,24 +8,24 @@ _MAX_NAMES: Final = 4
 
 
 def capitalized(phrase: str, *names: str) -> str:
-    """Capitalise the first letter, unless the phrase begins with one of the `names`, such as the member `node1`."""
+    """Capitalise the first letter, unless the phrase starts with one of the `names`, such as the member `node1`."""
     return phrase if phrase.startswith(tuple(filter(None, names))) else phrase[:1].upper() + phrase[1:]
 
 
 def as_sentence(phrase: str, *names: str) -> str:
-    """Append a full stop, and capitalise the phrase unless it begins with one of the `names`, such as `node1`."""
+    """Append a full stop, and capitalise the phrase unless it starts with one of the `names`, such as `node1`."""
     return f"{capitalized(phrase, *names)}."
 
 
 def names_text(names: Sequence[str], conjunction: str = "and") -> str:
-    """Return names like `node1`, `node1 and node2` or `node1, node2 and node3`."""
+    """Join names into a list such as `node1`, `node1 and node2` or `node1, node2 and node3`."""
     if len(names) < 2:
         return "".join(names)
     return f"{', '.join(names[:-1])} {conjunction} {names[-1]}"
 
 
 def members_text(names: Sequence[str], conjunction: str = "and") -> str:
-    """Return up to four names like `names_text`, and more names like `node1, node2, node3 and 2 more`."""
+    """Join names like `names_text`, but abbreviate more than four as `node1, node2, node3 and 2 more`."""
     return names_text(
         names if len(names) <= _MAX_NAMES else [*names[: _MAX_NAMES - 1], f"{len(names) - _MAX_NAMES + 1} more"],
         conjunction,
@@ -33,10 +33,10 @@ def members_text(names: Sequence[str], conjunction: str = "and") -> str:
 
 
 def plural(count: int, noun: str) -> str:
-    """Return `1 event` or `3 events`, for a noun whose plural ends in “s”."""
+    """Format a count with a regularly pluralised noun, such as `1 event` or `3 events`."""
     return f"{count} {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def with_noun(template: str, noun: str) -> str:
-    """Return a template with `noun` in place of the word “member”. Call it before any name is filled in."""
+    """Replace the word “member” in a template with `noun`. Call this before substituting any names."""
     return re.sub(r"\bmember(?=s?\b)", noun, template)

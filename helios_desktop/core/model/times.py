@@ -1,4 +1,4 @@
-"""Time ranges, and times that are not known exactly."""
+"""Types for time ranges and uncertain timestamps."""
 
 from typing import NamedTuple, TypeAlias
 
@@ -11,7 +11,7 @@ RangeS: TypeAlias = tuple[float, float]
 
 
 class TimeBounds(NamedTuple):
-    """The earliest and the latest possible time of something that was not observed exactly."""
+    """Lower and upper bounds on a time that was not observed exactly."""
 
     earliest: EpochNs
     latest: EpochNs
