@@ -34,7 +34,7 @@ def socket_address(text: str) -> Address | None:
         return None
     address = Address("https" if match[1] else "http", match[2], 0, source=NAME, is_socket=True)
     if not (address.server_name and match[2].isprintable() and len(match[2].encode()) <= _MAX_SOCKET_BYTES):
-        raise AddressError(f"This is not a socket: enter unix:///path, with at most {_MAX_SOCKET_BYTES} characters.")
+        raise AddressError(f"Invalid socket address: enter unix:///path, with at most {_MAX_SOCKET_BYTES} characters.")
     return address
 
 

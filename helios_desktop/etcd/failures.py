@@ -38,9 +38,9 @@ _MEMBER_MESSAGES: Final = {
         "The proxy did not connect to the member",
         "Check the proxy and its variable, or add the host to NO_PROXY to connect directly.",
     ),
-    Cause.NOT_FOUND: FailureTemplate("This is not the client port of etcd", "Check the port; it is 2379 by default."),
+    Cause.NOT_FOUND: FailureTemplate("Not an etcd client port", "Check the port; it is 2379 by default."),
     Cause.SERVER_ERROR: FailureTemplate("The member returned an error", "If it persists, check the member's log."),
-    Cause.BAD_CREDENTIALS: FailureTemplate("Login failed", "Check the username and the password of the etcd user."),
+    Cause.BAD_CREDENTIALS: FailureTemplate("Login failed", "Check the etcd username and password."),
     Cause.NOT_ADMIN: FailureTemplate(
         "Access denied",
         f"Grant it the role root ({_ROLES}). Without --user, the user is the common name of the client certificate.",

@@ -41,5 +41,5 @@ def test_other_ports_are_etcd_after_a_known_one_or_as_endpoints() -> None:
 
 @pytest.mark.parametrize("text", ["unix://", "unix:///run/", "unix://a\0b", "unix://" + "a" * 200])
 def test_invalid_socket_is_refused(text: str) -> None:
-    with pytest.raises(AddressError, match="not a socket"):
+    with pytest.raises(AddressError, match="Invalid socket address"):
         parse_address(text)

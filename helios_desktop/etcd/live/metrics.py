@@ -168,7 +168,7 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
     if member_id:
         id_prefix += f'{member_id}"'
     if id_prefix not in f"\n{text}":
-        raise ValueError("no metrics of this etcd member")
+        raise ValueError("the metrics are not from this etcd member")
     if text.count("\n") > MAX_LINES:
         raise ValueError(f"the metrics have more than {MAX_LINES} lines")
 
@@ -180,7 +180,7 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
     # etcd's watcher counts can go negative, and the open file limit can be infinite.
     metrics = {name: value for name, value in metrics.items() if name not in FIELDS or 0 <= value < MAX_INT64 / 2}
     if not all(0 <= value < MAX_INT64 for value in metrics.values()) or not 0 < len(lines) <= _MAX_USED:
-        raise ValueError("no metrics of etcd")
+        raise ValueError("invalid etcd metrics")
     return metrics
 
 

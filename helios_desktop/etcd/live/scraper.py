@@ -159,7 +159,7 @@ class Scraper:
             else:
                 self.port = port
                 return response
-        raise CallError(Failure(Cause.NOT_FOUND, "no port has them"))
+        raise CallError(Failure(Cause.NOT_FOUND, "no metrics port found"))
 
     async def _request(self, port: Address, member_id: str) -> MetricsResponse:
         since_s = time.perf_counter()

@@ -532,7 +532,7 @@ class EtcdSession:
         self._cause = failure.cause
 
         level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
-        outcome = "failed, and is retried" if phase is Phase.BACKOFF else phase
+        outcome = "failed, retrying" if phase is Phase.BACKOFF else phase
         _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
 
         change = ConnectionChange(

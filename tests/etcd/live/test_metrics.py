@@ -65,7 +65,7 @@ def test_clock_that_was_set_is_no_restart() -> None:
 
 @pytest.mark.parametrize("value", ["1e300", "-5", "NaN", "+Inf", "x"])
 def test_impossible_metrics_are_refused(value: str) -> None:
-    with pytest.raises(ValueError, match=r"no metrics of etcd|could not convert"):
+    with pytest.raises(ValueError, match=r"invalid etcd metrics|could not convert"):
         read_metrics(f"{ID}{QUOTA} 1\n{FAILED} {value}")
 
 
