@@ -1,4 +1,4 @@
-"""What the Connect dialog offers for etcd."""
+"""The etcd connection type for the Connect dialog."""
 
 from typing import Final
 
@@ -10,7 +10,7 @@ ETCD: Final = ConnectionType(
     subtitle="Endpoints and certificates",
     label="Endpoints",
     example="https://10.0.0.1:2379",
-    hint="One is enough. The other members are found and saved.",
+    hint="One is enough. Other members are discovered and saved.",
     rows=(*FILES, "name"),
     more_title="Username, password, TLS server name",
     more_rows=(*LOGIN, *VERIFICATION, "metrics_port"),
