@@ -1,1 +1,1 @@
-"""The messages of the Helios guide, for both ends of a connection."""
+"""Helios wire protocol types and codecs, shared by the client and the gateway."""

@@ -1,4 +1,4 @@
-"""The paths of a gateway, and the bodies of a login (guide, "Authentication"). No `__repr__` contains a secret."""
+"""Gateway URL paths and login message types (protocol docs, "Authentication"). Reprs never include secrets."""
 
 from enum import StrEnum
 from typing import Final
@@ -6,16 +6,16 @@ from typing import Final
 from msgspec import Struct
 
 LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
-"""The Go gateway's path comes first. It returns 404 for the documented one."""
+"""Login endpoints. The Go gateway's path comes first, because that gateway returns 404 for the documented path."""
 REFRESH_PATH: Final = "/api/auth/refresh"
 SOCKET_PATH: Final = "/ws/cluster"
 RECORDING_PATH: Final = "/api/recording"
-"""This path serves a part of the recording of a gateway that watches a real cluster, as a file.
+"""Endpoint for downloading a time range of a real cluster's recording as a file.
 
 `?since=` and `?until=` are nanoseconds since the epoch.
 """
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
-"""A gateway sends no longer part at once."""
+"""Maximum time range of a single recording download."""
 
 
 class LoginRequest(Struct, frozen=True, gc=False):
@@ -42,12 +42,12 @@ class RefreshRequest(Struct, frozen=True, gc=False):
 
 
 class LoginResponse(Struct, frozen=True, gc=False, omit_defaults=True):
-    """Response to a login or a refresh. `expires_in` is in seconds. Only `token` is always there.
+    """Response to a login or token refresh. `expires_in` is in seconds. Only `token` is always present.
 
     Attributes:
         token: The access token, without "Bearer ".
-        refresh_token: The token for a `RefreshRequest`; None if the gateway offers no refresh.
-        user_id: The gateway's opaque ID of the account, which need not be the username.
+        refresh_token: The token for a `RefreshRequest`, or None if the gateway does not support refresh.
+        user_id: The gateway's opaque account ID, which need not be the username.
     """
 
     token: str
@@ -60,7 +60,7 @@ class LoginResponse(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class RestCall(StrEnum):
-    """The GET requests below `/admin/cluster`. All need the token of an administrator."""
+    """GET endpoints under `/admin/cluster`. All require an admin token."""
 
     STATUS = "/admin/cluster/status"
     LATENCY = "/admin/cluster/latency"

@@ -1,4 +1,4 @@
-"""Encodes JSON, and decodes JSON that may be hostile."""
+"""JSON encoding, and safe decoding of untrusted JSON."""
 
 from typing import Any, Final, TypeVar
 
@@ -7,13 +7,13 @@ import msgspec
 from helios_protocol.messages import Malformed
 
 DECODE_ERRORS: Final = (msgspec.MsgspecError, RecursionError, UnicodeError)
-"""msgspec raises these errors for bad input. 100 000 nested brackets are a RecursionError."""
+"""Exceptions that msgspec raises for invalid input. Extreme nesting (100,000 brackets) raises RecursionError."""
 
 T = TypeVar("T")
 
 
 def decode_as(kind: type[T], raw: str | bytes) -> T | Malformed:
-    """Decode a response of a known type, such as that to a login. Return `Malformed` if it does not match."""
+    """Decode JSON as the given type, such as a login response. Return `Malformed` if it does not match."""
     try:
         return msgspec.json.decode(raw, type=kind)
     except DECODE_ERRORS as error:
@@ -29,10 +29,10 @@ def encode(value: Any) -> bytes:
 
 
 def malformed(raw: str | bytes, error: Exception) -> Malformed:
-    """Return the body for a text whose decoding has raised `error`."""
+    """Return a `Malformed` body for input that failed to decode with `error`."""
     return Malformed("nested too deeply" if isinstance(error, RecursionError) else str(error), as_text(raw))
 
 
 def as_text(raw: str | bytes) -> str:
-    """Return UTF-8 as text, with invalid bytes replaced."""
+    """Decode bytes as UTF-8, replacing invalid sequences. Strings are returned unchanged."""
     return raw if isinstance(raw, str) else raw.decode("utf-8", "replace")

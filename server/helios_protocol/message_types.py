@@ -1,4 +1,4 @@
-"""Every type of message that a gateway sends.
+"""Registry of the message types that a gateway sends.
 
 Decoding, subscriptions, polling, `NodeGateway.publish` and the AsyncAPI document all derive from this list.
 To add a type or a status field, follow the recipes in docs/contributing/architecture.md.
@@ -27,12 +27,12 @@ from helios_protocol.topics import Topic
 
 
 class Subscription(Struct, frozen=True):
-    """A topic as users see it.
+    """User-facing description of a subscription topic.
 
     Attributes:
         topic: The topic in the protocol.
         name: The label of the switch that turns the topic on or off.
-        contents: A few words about what the topic's messages contain.
+        contents: A short description of the topic's messages.
     """
 
     topic: Topic
@@ -55,15 +55,16 @@ class DataKeys(Struct, frozen=True):
 
 
 class MessageType(Struct, frozen=True):
-    """One type of message that a gateway sends. Each message is also an event.
+    """Declaration of a message type that a gateway sends. Each message is also an event.
 
     Attributes:
-        names: The description in the AsyncAPI document, by value of the message's `type`.
+        names: Maps each `type` value to its description in the AsyncAPI document.
         body: The class into which `data` is decoded.
-        subscription: None if the message is always sent. A topic belongs to one message type, and is on by default.
-        is_periodic: The message arrives regularly, even without a change. The journal stores no event for it.
-        is_change: The message reports a change, and would report the change twice if it arrived twice.
-        polled: What to request over REST from a gateway that does not push the topic.
+        subscription: The message's topic, or None if it is always sent. Each topic belongs to one message type, and is
+            enabled by default.
+        is_periodic: Whether the message arrives regularly, even without a change. The journal stores no event for it.
+        is_change: Whether the message reports a change, so that a duplicate would count the change twice.
+        polled: The bodies to poll over REST if the gateway does not push the topic.
         is_publishable: Whether `NodeGateway.publish` accepts the type. False if the gateway decides when to send it.
         keys: The keys that a node supplies, if they differ from the fields of `body`. See `keys_of`.
         schema: Additional JSON Schema constraints on `data` for the AsyncAPI document. Needed only if `body` is more
@@ -183,7 +184,7 @@ _MESSAGES: Final = (
         is_publishable=False,
     ),
 )
-"""The message types are in the order of the documented API, which is also that of the switches."""
+"""All message types, in the order of the protocol docs. The subscription switches use the same order."""
 MESSAGE_TYPES: Final = {name: message for message in _MESSAGES for name in message.names}
 SUBSCRIPTIONS: Final = {
     message.subscription.topic: message.subscription for message in _MESSAGES if message.subscription
@@ -191,7 +192,7 @@ SUBSCRIPTIONS: Final = {
 PERIODIC_TYPES: Final = frozenset(name for name, message in MESSAGE_TYPES.items() if message.is_periodic)
 PUBLISHABLE_TYPES: Final = tuple(name for name, message in MESSAGE_TYPES.items() if message.is_publishable)
 PUSHED: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
-"""These bodies report a change."""
+"""Body classes that report a change."""
 
 
 def type_of(body_class: type[Body]) -> str:
@@ -221,11 +222,11 @@ def keys_of(message_type: str) -> DataKeys:
 
 
 def topic_of(message_type: str) -> Topic | None:
-    """Return the topic of a message type; None if it is always sent, as unknown types are."""
+    """Return a message type's topic, or None if the type is unknown or always sent."""
     known = MESSAGE_TYPES.get(message_type)
     return None if known is None or known.subscription is None else known.subscription.topic
 
 
 def types_of(topic: Topic) -> frozenset[str]:
-    """Return the message types of a topic."""
+    """Return the message types that belong to a topic."""
     return frozenset(name for name in MESSAGE_TYPES if topic_of(name) is topic)

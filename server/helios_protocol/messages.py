@@ -1,13 +1,13 @@
-"""The bodies of all messages that a gateway sends (guide, "Message Types" and "Server Message Types").
+"""Body types for all gateway messages (protocol docs, "Message Types" and "Server Message Types").
 
-Each type has the documented fields. If the Go gateway uses others (wire.md §3), these are optional fields of
-the same type, and the documented ones are filled from them when a message is decoded. None means unknown. It is left
-out when a message is encoded, so a gateway that sets only the documented fields sends exactly these.
+Each type has the documented fields. Where the Go gateway uses different fields (wire.md §3), they are optional fields
+on the same type, and populate the documented fields during decoding. None means unknown and is omitted when encoding,
+so a gateway that sets only the documented fields sends nothing else.
 
-The limits are far above those of any real cluster. They keep one message from taking seconds or gigabytes: what exceeds
-them is left out.
+The size limits are far above anything a real cluster needs. They stop a single message from costing seconds of CPU
+time or gigabytes of memory. Data that exceeds them is discarded.
 
-All `*_ms` are milliseconds, `*_bytes` bytes; `*_index` and `term` start at 1, and 0 means none yet.
+`*_ms` fields are in milliseconds and `*_bytes` fields in bytes. `*_index` and `term` start at 1; 0 means none yet.
 """
 
 import math
@@ -29,20 +29,20 @@ from helios_protocol.timestamps import (
 )
 
 MAX_INT64: Final = 2**63 - 1
-"""Terms and indices are uint64, but a value above the largest int64 is an underflow (0 - 1) in the gateway."""
+"""Maximum term or index. Both are uint64, but a larger value indicates an underflow (0 - 1) in the gateway."""
 BoundedInt = Annotated[int, Meta(ge=-MAX_INT64, le=MAX_INT64)]
 LAST_TIME_S: Final = 253_402_300_799
-"""This is the end of the year 9999, which RFC 5280 uses for a certificate that never expires."""
+"""Unix time of the end of year 9999, which RFC 5280 uses for certificates that never expire."""
 
 MAX_TEXT: Final = 1_000
-"""A name, an address, an error or another text has at most this many characters."""
+"""Maximum length of a string field, such as a name, address or error message."""
 MAX_MEMBERS: Final = 100
-"""A cluster can have at most this many members. A Raft cluster rarely has more than nine."""
+"""Maximum number of cluster members. Raft clusters rarely have more than nine."""
 MAX_METRICS: Final = 2_000
 MAX_LABELS: Final = 100
-"""A metric has at most this many labels."""
+"""Maximum number of labels per metric."""
 MAX_ITEMS: Final = 10_000
-"""A list of numbers or of past events has at most this many items."""
+"""Maximum length of a list of numbers or historical events."""
 
 Text = Annotated[str, Meta(max_length=MAX_TEXT)]
 
@@ -54,9 +54,9 @@ class Body(Struct, frozen=True, gc=False):
     """
 
     def record(self) -> dict[str, object] | None:
-        """Return the body as a JSON object with the protocol guide's keys; None for a message without a body.
+        """Return the body as a JSON object with the documented keys, or None if the message has no body.
 
-        A value that the server did not report is None.
+        Values that the server did not report are None.
         """
         raise NotImplementedError
 
@@ -68,11 +68,11 @@ class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
         type: "start", "stop", "restart", "crash", "election" or "demote".
         timestamp: The time in RFC 3339.
         timestamp_unix: The time in seconds since the epoch.
-        duration_ms: The length of the period that the event ended; None if it ended no period.
+        duration_ms: The length of the period that the event ended, if any.
         duration_str: `duration_ms` as text, such as `1d4h5s`.
-        reason: The server's explanation in free text, such as "after crash"; None if there is none.
-        state: The node's Raft role, such as "Leader"; None if not reported.
-        leader_id: The leader's node ID; None if not reported.
+        reason: The server's explanation in free text, such as "after crash", if any.
+        state: The node's Raft role, such as "Leader", if reported.
+        leader_id: The leader's node ID, if reported.
     """
 
     type: Text = ""
@@ -87,7 +87,7 @@ class UptimeEvent(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def at_ns(self) -> EpochNs | None:
-        """The time; None if it is unknown."""
+        """The event time, or None if unknown."""
         reported_ns = parse_timestamp(self.timestamp)
         return reported_ns if reported_ns is not None else parse_unix(self.timestamp_unix)
 
@@ -98,9 +98,9 @@ class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
     `*_unix` fields are in seconds since the epoch. Each `*_str` field is the matching `*_ms` duration as text.
 
     Attributes:
-        start_time: The start in RFC 3339; "" if not reported.
-        end_time: The end in RFC 3339; None while the process runs.
-        end_reason: Why the run ended, such as "crash"; None while the process runs.
+        start_time: The start time in RFC 3339, or "" if not reported.
+        end_time: The end time in RFC 3339, or None if still running.
+        end_reason: The reason the run ended, such as "crash", or None if still running.
         leader_time_ms: The time spent as leader during this run; likewise for the other roles.
     """
 
@@ -122,14 +122,14 @@ class UptimeSession(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
-    """Latency of one RPC kind. Percentiles are over the last 100 samples (wire.md §3.5).
+    """Latency statistics for one RPC type. Percentiles cover the last 100 samples (wire.md §3.5).
 
     Attributes:
-        count: The number of samples, which can exceed those that the other fields cover. If it is 0, the latencies are
-            not measurements.
+        count: The total sample count, which may exceed the window covered by the other fields. If 0, the latency values
+            are placeholders.
         avg_value_ms: The mean. From the Go gateway, it also covers only the last 100 samples, as do minimum and
             maximum.
-        last_error_unix: The time of the last failed RPC, in seconds since the epoch; None if not reported.
+        last_error_unix: The time of the last failed RPC, in seconds since the epoch, if reported.
     """
 
     count: BoundedInt
@@ -150,10 +150,10 @@ class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         address: The peer's Raft address as `host:port`, not its HTTP address; "" if unknown.
-        aggregated: The statistics over all kinds of RPC.
+        aggregated: The statistics across all RPC types.
         last_contact: The time of the last contact in RFC 3339; `0001-01-01T00:00:00Z` for never.
         last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
-        reachable: The Go gateway reports False after three errors in a row.
+        reachable: Whether the peer responds. The Go gateway reports False after three consecutive errors.
         connection_healthy: Like `reachable`, but also requires contact within the last 30 s.
     """
 
@@ -171,16 +171,16 @@ class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StatusPeerLatency(Struct, frozen=True, gc=False):
-    """The latency of a peer in the Go gateway's status (wire.md §3.1).
+    """Per-peer latency in the Go gateway's status (wire.md §3.1).
 
     Attributes:
-        avg_latency_ms: The mean of the last 100 samples per kind of RPC. Minimum, maximum and percentiles cover the
+        avg_latency_ms: The mean of the last 100 samples per RPC type. Minimum, maximum and percentiles cover the
             same samples. As in all fields, None means not reported.
         last_latency_ms: The latency of the last vote or snapshot RPC if there was one, not of the last heartbeat.
         sample_count: The number of samples since the process started.
         error_rate: The fraction of failed RPCs, from 0 to 1. It stays 0 if no RPC has ever succeeded.
         last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
-        reachable: The Go gateway reports False after three errors in a row.
+        reachable: Whether the peer responds. The Go gateway reports False after three consecutive errors.
         connection_healthy: Like `reachable`, but also requires contact within the last 30 s.
     """
 
@@ -201,7 +201,7 @@ class StatusPeerLatency(Struct, frozen=True, gc=False):
 
 
 class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
-    """A peer in the Go gateway's status. Only the leader reports indices, and only above 0.
+    """A peer in the Go gateway's status. Only the leader reports indices, and only if they are non-zero.
 
     Attributes:
         id: The peer's node ID, such as "node-1".
@@ -216,7 +216,7 @@ class StatusPeer(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StatusNode(Struct, frozen=True, gc=False):
-    """The `node` part of the Go gateway's status: the node's own id, role (`state`, such as `Leader`) and term."""
+    """The `node` section of the Go gateway's status: the node's ID, role (`state`, such as `Leader`) and term."""
 
     id: Text
     state: Text | None = None
@@ -224,7 +224,7 @@ class StatusNode(Struct, frozen=True, gc=False):
 
 
 class StatusLeader(Struct, frozen=True, gc=False):
-    """The Go gateway's `leader` part; the id is empty on every node but the leader itself.
+    """The `leader` section of the Go gateway's status. The ID is empty on every node except the leader.
 
     Attributes:
         address: The leader's Raft address as `host:port`, not its HTTP address; "" if unknown.
@@ -237,7 +237,7 @@ class StatusLeader(Struct, frozen=True, gc=False):
 
 
 class StatusIndices(Struct, frozen=True, gc=False):
-    """The `indices` part of the Go gateway's status: the node's position in the Raft log.
+    """The `indices` section of the Go gateway's status: the node's position in the Raft log.
 
     `last_log` and `last_log_term` are the index and the term of the last entry. 0 means none yet, and None unknown.
     """
@@ -249,7 +249,7 @@ class StatusIndices(Struct, frozen=True, gc=False):
 
 
 class StatusClusterHealth(Struct, frozen=True, gc=False):
-    """How many peers are healthy according to the Go gateway. Removed peers are still counted.
+    """Peer health summary in the Go gateway's status. Removed peers are still counted.
 
     Attributes:
         avg_cluster_latency_ms: The mean latency of this node's RPCs to its peers. As in all fields, None means not
@@ -266,10 +266,10 @@ class StatusClusterHealth(Struct, frozen=True, gc=False):
 
 
 class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The Go gateway's uptime statistics (wire.md §3.5). Its status has only some of them.
+    """The Go gateway's uptime statistics (wire.md §3.5). Status messages include only a subset.
 
     Attributes:
-        current_session_start: When the current session (run of the process) began. It is in RFC 3339, like
+        current_session_start: The start time of the current session (process run) in RFC 3339, like
             `last_restart`, `last_crash` and `first_tracked_time`. As in all fields, None means not reported.
         current_uptime_str: Like each `*_str` field, the matching `*_ms` duration as text, such as `1d4h5s`.
         uptime_percentage_24h: From 0 to 100, like the other percentages.
@@ -314,7 +314,7 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     first_tracked_time: Text | None = None
 
     def to_uptime(self) -> "Uptime":
-        """Return an `Uptime` with the current uptime and the totals, and with this object as its `statistics`."""
+        """Convert to an `Uptime` body, with this object as its `statistics`."""
         total_ms = self.total_uptime_ms
         return Uptime(
             format_duration(self.current_uptime_ms * NS_PER_MS),
@@ -325,11 +325,11 @@ class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
-    """Uptime of one node (guide, "Uptime Update"). None means not reported.
+    """Uptime of one node (protocol docs, "Uptime Update"). None means not reported.
 
     Attributes:
         current_uptime: The uptime of the running process as a Go duration, such as `1m20.5s`.
-        total_sessions: How many times the process has run.
+        total_sessions: The number of times the process has been started.
         total_uptime: The uptime of all runs, in the same format.
         statistics: The details that only the Go gateway sends.
     """
@@ -341,20 +341,20 @@ class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def current_ns(self) -> int | None:
-        """Uptime of the running process in nanoseconds; None if the text is not a duration."""
+        """Current process uptime in nanoseconds, or None if the reported value is not a valid duration."""
         if self.statistics is not None:
             return self.statistics.current_uptime_ms * NS_PER_MS
         return parse_duration(self.current_uptime)
 
     @property
     def total_ns(self) -> int | None:
-        """Uptime of all sessions in nanoseconds; None if it is unknown."""
+        """Total uptime across all sessions in nanoseconds, or None if unknown."""
         if self.statistics is not None and self.statistics.total_uptime_ms is not None:
             return self.statistics.total_uptime_ms * NS_PER_MS
         return parse_duration(self.total_uptime or "")
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object with `current_uptime`, `total_uptime` (duration texts) and `total_sessions`."""
+        """Return a JSON object with `current_uptime`, `total_uptime` (duration strings) and `total_sessions`."""
         return {
             "current_uptime": self.current_uptime,
             "total_sessions": self.total_sessions,
@@ -363,7 +363,7 @@ class Uptime(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
-    """All runs of a node's process, as REST reports them. Lists are oldest first (wire.md §5)."""
+    """A node's uptime history, as returned by the REST API. Lists are ordered oldest first (wire.md §5)."""
 
     node_id: Text = ""
     events: Annotated[tuple[UptimeEvent, ...], Meta(max_length=MAX_ITEMS)] = ()
@@ -371,19 +371,19 @@ class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
     recent_sessions: Annotated[tuple[UptimeSession, ...], Meta(max_length=MAX_ITEMS)] = ()
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object whose only key, `events`, has the number of events."""
+        """Return a JSON object with the event count under `events`."""
         return {"events": len(self.events)}
 
 
 class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The Go gateway's snapshot statistics (wire.md §3.5). Its status has only some of them.
+    """The Go gateway's snapshot statistics (wire.md §3.5). Status messages include only a subset.
 
     Attributes:
         latest_snapshot_id: `<term>-<index>`, such as "1-41". As in all fields, None means not reported.
         latest_snapshot_size: In bytes, like the other sizes.
         latest_snapshot_time: In RFC 3339. `latest_snapshot_time_unix` is in seconds since the epoch.
         latest_snapshot_age: A Go duration such as `14s`, like `time_since_last_snapshot`; "" without a snapshot.
-        last_creation_time_ms: How long the last snapshot took to create. All `*_time_ms` fields are durations.
+        last_creation_time_ms: The time taken to create the last snapshot. All `*_time_ms` fields are durations.
         snapshot_interval: The configured interval as a Go duration, such as `5m0s`.
     """
 
@@ -433,10 +433,10 @@ class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Snapshot(Body, frozen=True, gc=False, omit_defaults=True):
-    """A snapshot of the log up to `index` (guide, "Snapshot Update"). `index` is None if there is no snapshot yet.
+    """A log snapshot up to `index`, which is None if there is no snapshot yet (protocol docs, "Snapshot Update").
 
     Attributes:
-        duration_ms: How long the snapshot took to create; None if not reported.
+        duration_ms: The time taken to create the snapshot, if reported.
     """
 
     index: BoundedInt | None
@@ -460,19 +460,19 @@ MEAN_OBSERVATIONS: Final = 100
 
 
 class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
-    """One custom metric.
+    """A custom application metric.
 
     Attributes:
-        type: "counter", "gauge", "histogram", "summary", or any other text that the server sends.
-        value: The current value, in the metric's own unit. For a histogram or a summary, the number of observations.
-        help: The server's description of the metric; "" if there is none.
-        name: The metric's name; None if the server sends it only as the key of this object.
-        labels: The label values by label name, such as `{"svc": "api"}`; None if not reported.
-        buckets: The upper bounds of a histogram's buckets, not their counts; None if not reported.
-        created_at: When the metric was created, in RFC 3339; None if not reported.
-        updated_at: When the metric was last updated, in RFC 3339; None if not reported.
-        observations: The latest observed values of a histogram, oldest first; None if the server does not list them.
-        sum: The sum of all observations of a histogram or a summary; None if not reported.
+        type: "counter", "gauge", "histogram", "summary", or any other string that the server sends.
+        value: The current value, in the metric's own unit. For a histogram or summary, the number of observations.
+        help: The server's description of the metric, or "".
+        name: The metric's name, or None if the server sends it only as this object's key.
+        labels: The label values by label name, such as `{"svc": "api"}`, if reported.
+        buckets: The upper bounds (not the counts) of a histogram's buckets, if reported.
+        created_at: The creation time in RFC 3339, if reported.
+        updated_at: The last update time in RFC 3339, if reported.
+        observations: A histogram's latest observed values, oldest first, if reported.
+        sum: The sum of all observations in a histogram or summary, if reported.
     """
 
     type: Text
@@ -488,16 +488,17 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_distribution(self) -> bool:
-        """Whether the metric is a histogram or a summary, so that `value` is its number of observations."""
+        """Whether the metric is a histogram or a summary, in which case `value` is its number of observations."""
         return self.type in DISTRIBUTIONS
 
     def mean(self, before: "Metric | None") -> float | None:
-        """Return the mean of the latest observations; None if there are no new ones, or the mean is not finite.
+        """Return the mean of the latest observations, or None if there are no new ones or the mean is not finite.
 
-        If the metric lists its observations, the last `MEAN_OBSERVATIONS` count. Otherwise its sum and count are used.
+        Uses the last `MEAN_OBSERVATIONS` values if the metric lists them, and otherwise the change in sum and count.
 
         Args:
-            before: The previous report of this metric, if any. A sum without it covers no known time, and has no mean.
+            before: The previous report of this metric, if any. Without it, a sum covers an unknown period and yields
+                no mean.
         """
         if before is not None and (before.value, before.observations) == (self.value, self.observations):
             return None
@@ -511,7 +512,7 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 def labelled_name(name: str, labels: object) -> str:
-    """Return `name{label="text"}`; only the name if it has labels already, or the result would be too long."""
+    """Return `name{label="text"}`, or just `name` if it already has labels or the result would be too long."""
     if "{" in name or not isinstance(labels, dict):
         return name
     pairs = sorted(islice(labels.items(), MAX_LABELS))
@@ -531,7 +532,7 @@ class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class Status(Body, frozen=True, gc=False, omit_defaults=True):
-    """What one node knows about the cluster (guide, "Status Update"; wire.md §3.1).
+    """One node's view of the cluster (protocol docs, "Status Update"; wire.md §3.1).
 
     Attributes:
         state: The node's Raft role: "Follower", "Candidate", "Leader" or "Unknown". As in all fields, None means not
@@ -560,7 +561,7 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     custom_metrics: MetricsTable | None = None
 
     def flattened(self) -> "Status":
-        """Return the status with the documented fields filled from the Go gateway's nested ones (wire.md §3.1)."""
+        """Return the status with the Go gateway's nested fields copied to the documented fields (wire.md §3.1)."""
         node = self.node
         if node is None:
             return self
@@ -589,23 +590,23 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def leader_id(self) -> str | None:
-        """The leader's id; None if this node does not know it, which does not mean that there is no leader."""
+        """The leader's ID, or None if this node does not know it. None does not imply that there is no leader."""
         leader = self.leader
         name = leader.id if isinstance(leader, StatusLeader) else leader
-        # With numbers as ids, these stand for none.
+        # With numeric IDs, these values mean "no leader".
         is_none = name in ("0", "-1") and name not in (self.node_id, *(self.peer_ids or ()))
         return None if is_none else name or None
 
     @property
     def peer_ids(self) -> tuple[str, ...] | None:
-        """Ids of the other members, sorted; None if they are unknown."""
+        """The sorted IDs of the other members, or None if unknown."""
         if self.peers is None:
             return None
         return tuple(sorted_names(peer if isinstance(peer, str) else peer.id for peer in self.peers))
 
     @property
     def peer_details(self) -> tuple[StatusPeer, ...]:
-        """Details of each peer, sorted by id. Only the Go gateway reports them."""
+        """Details of each peer, sorted by ID. Only the Go gateway reports them."""
         if not self.peers:
             return ()
         peers = [peer for peer in self.peers if not isinstance(peer, str)]
@@ -614,7 +615,7 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     def record(self) -> dict[str, object]:
         """Return a JSON object with `node_id`, `state`, `term`, `commit_index`, `last_applied`, `leader` and `peers`.
 
-        `leader` is an id, and `peers` is a sorted list of ids. Unknown values are None.
+        `leader` is an ID, and `peers` is a sorted list of IDs. Unknown values are None.
         """
         return {
             "node_id": self.node_id,
@@ -628,7 +629,7 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
-    """A role change of the gateway's node. `old_state` "" and `term` 0 mean unknown.
+    """A role change of the reporting node. An empty `old_state` or a `term` of 0 means unknown.
 
     Attributes:
         new_state: The new Raft role, such as "Follower", "Candidate" or "Leader".
@@ -644,15 +645,15 @@ class StateChange(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class PeerChange(Body, frozen=True, gc=False, omit_defaults=True):
-    """A peer added to the cluster or removed from it (guide, "Peer Change"; wire.md §3.2).
+    """A membership change that adds or removes a peer (protocol docs, "Peer Change"; wire.md §3.2).
 
     Attributes:
-        peer_id: The peer's node id.
-        event_type: What happened, such as "added" or "removed".
-        peer_address: The peer's address; None if unknown.
-        event: Another dialect's name for `event_type`. Decoding copies the value there.
-        action: A third name for `event_type`, which is copied likewise.
-        address: Another dialect's name for `peer_address`, which is copied likewise.
+        peer_id: The peer's node ID.
+        event_type: The type of change, such as "added" or "removed".
+        peer_address: The peer's address, or None if unknown.
+        event: An alias of `event_type` in other protocol dialects, copied to that field during decoding.
+        action: Another alias of `event_type`, copied in the same way.
+        address: An alias of `peer_address`, copied in the same way.
     """
 
     peer_id: Text
@@ -668,7 +669,7 @@ class PeerChange(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class HealthSummary(Struct, frozen=True, gc=False):
-    """How many peers respond, in the REST response for latency (wire.md §5)."""
+    """Healthy and unhealthy peer counts in the REST latency response (wire.md §5)."""
 
     healthy: BoundedInt
     unhealthy: BoundedInt
@@ -676,12 +677,12 @@ class HealthSummary(Struct, frozen=True, gc=False):
 
 
 class Latency(Body, frozen=True, gc=False, omit_defaults=True):
-    """Latency of the RPCs that one node sends: by kind of RPC, by peer, and in total, as far as it is known.
+    """Latency of a node's outgoing RPCs: by RPC type, by peer and in total, where available.
 
     Attributes:
-        aggregated: The statistics over all peers by kind of RPC, such as "append_entries"; None if not reported.
-        peers: The latency by the peer's node ID; None if not reported.
-        total: The statistics over all peers and kinds; None if not reported.
+        aggregated: Statistics across all peers, keyed by RPC type such as "append_entries", if reported.
+        peers: Per-peer latency, keyed by node ID, if reported.
+        total: Statistics across all peers and RPC types, if reported.
     """
 
     aggregated: Annotated[dict[str, Stats], Meta(max_length=MAX_MEMBERS)] | None = None
@@ -690,9 +691,9 @@ class Latency(Body, frozen=True, gc=False, omit_defaults=True):
     health_summary: HealthSummary | None = None
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object whose only key, `aggregated`, has the statistics by kind of RPC, or None.
+        """Return a JSON object whose only key, `aggregated`, holds the statistics by RPC type, or None.
 
-        Each kind has `count`, `avg_value_ms`, `min_value_ms` and `max_value_ms`.
+        Each entry has `count`, `avg_value_ms`, `min_value_ms` and `max_value_ms`.
         """
         if self.aggregated is None:
             return {"aggregated": None}
@@ -701,7 +702,7 @@ class Latency(Body, frozen=True, gc=False, omit_defaults=True):
 
 
 class CustomMetrics(Body, frozen=True, gc=False):
-    """The custom metrics in a message.
+    """Body of a `custom_metrics` message.
 
     Attributes:
         metrics: The metrics by name: all of them if `is_complete`, otherwise those that changed.
@@ -722,13 +723,13 @@ class CustomMetrics(Body, frozen=True, gc=False):
 
 
 class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
-    """An error of the gateway (guide, "Error"). Its text is only shown, and proves nothing about the node.
+    """A gateway error (protocol docs, "Error"). The text is for display only and does not indicate node health.
 
     Attributes:
-        error: The text to show; "" if there is none.
+        error: The error message, or "" if there is none.
         message: An alternative field for the text. `error_of` copies it to `error` if that is empty.
-        lost: Only from the demo gateway: how many messages the gateway dropped.
-        node_stopped: Only from the demo gateway: the error replaces a status, because the node's process has ended.
+        lost: The number of messages that the gateway dropped (demo gateway only).
+        node_stopped: Whether the error replaces the status of a stopped node (demo gateway only).
     """
 
     error: Text = ""
@@ -737,7 +738,7 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
     node_stopped: bool = False
 
     def record(self) -> dict[str, object]:
-        """Return a JSON object whose only key, `error`, has the server's text."""
+        """Return a JSON object with the server's error message under `error`."""
         return {"error": self.error}
 
 
@@ -758,7 +759,7 @@ class Unknown(Body, frozen=True, gc=False):
     raw: str
 
     def record(self) -> Any:
-        """Return the `data` of the message, whatever it is; None if there is none."""
+        """Return the message's unvalidated `data`, or None if there is none."""
         try:
             message = msgspec.json.decode(self.raw)
         except (msgspec.MsgspecError, RecursionError, UnicodeError):
@@ -767,7 +768,7 @@ class Unknown(Body, frozen=True, gc=False):
 
 
 class Malformed(Body, frozen=True, gc=False):
-    """A frame that is not a message, or a message whose body lacks what its type requires.
+    """A frame that is not a valid message, or a message whose body lacks required fields.
 
     `reason` says why decoding failed, such as `nested too deeply`. `raw` is the received text, and `message_type` its
     `type`, if it has a known one.
@@ -783,19 +784,19 @@ class Malformed(Body, frozen=True, gc=False):
 
 
 class DecodedFrame(Struct, frozen=True, gc=False):
-    """A text frame, whatever its dialect.
+    """A decoded WebSocket text frame, normalized across protocol dialects.
 
     Attributes:
-        type: The message type as received; "" if there is none.
-        timestamp: The timestamp as received; "" if there is none.
+        type: The message type as received, or "" if missing.
+        timestamp: The timestamp as received, or "" if missing.
         body: The decoded `data`, or `Unknown` or `Malformed`.
-        boot: Identifies the run of the gateway. Only the demo gateway sends it, like `seq` and `prev`.
-        seq: The number of this message.
-        prev: The number of the previous message. If it is not the last received `seq`, messages were lost.
-        unread: The paths of the parts that had a wrong type or were too large, and are left out.
-        simulated: Only from the demo gateway: the cluster is a simulation.
-        inferred: Only from our gateway: it inferred the message from what the nodes of a real cluster report.
-        resent: Only from our gateway: the metrics were published before the timestamp.
+        boot: The ID of the gateway run. Like `seq` and `prev`, only sent by our gateway.
+        seq: The message's sequence number.
+        prev: The previous message's sequence number. If it differs from the last received `seq`, messages were lost.
+        unread: The paths of fields that were discarded for having the wrong type or being too large.
+        simulated: Whether the cluster is simulated (demo gateway only).
+        inferred: Whether the gateway inferred the message from a real cluster's node reports (our gateway only).
+        resent: Whether the metrics were published before the timestamp (our gateway only).
     """
 
     type: str
@@ -811,16 +812,16 @@ class DecodedFrame(Struct, frozen=True, gc=False):
 
 
 class Envelope(Struct, frozen=True, gc=False, kw_only=True):
-    """The fields of a message except its type and its body. Each has its default if the gateway does not send it.
+    """Message metadata: all fields except the type and body. Missing fields take their defaults.
 
     Attributes:
-        timestamp: The gateway's time of the message, as unparsed text.
-        boot: The ID of the gateway's process.
-        seq: The number of this message within that process.
-        prev: The `seq` of the previous message for this client, which reveals lost messages.
-        simulated: The message is about a simulated cluster.
-        inferred: The gateway has inferred the message; the node did not send it.
-        resent: The metrics were published earlier, and are sent again for a client that has missed them.
+        timestamp: The gateway's timestamp, unparsed.
+        boot: The ID of the gateway run.
+        seq: The message's sequence number within that run.
+        prev: The `seq` of this client's previous message, used to detect lost messages.
+        simulated: Whether the cluster is simulated.
+        inferred: Whether the message was inferred by the gateway rather than sent by the node.
+        resent: Whether these are earlier metrics, resent for a client that missed them.
     """
 
     timestamp: str = ""

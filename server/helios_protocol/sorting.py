@@ -1,4 +1,4 @@
-"""The order in which the names of nodes are listed."""
+"""Natural sort order for node names."""
 
 import re
 from collections.abc import Iterable
@@ -10,7 +10,7 @@ _MAX_DIGITS: Final = 20
 
 @lru_cache(maxsize=1_024)
 def name_order(name: str) -> tuple[str, str]:
-    """Return the key that sorts names by the value of their numbers, so that `node10` comes after `node9`."""
+    """Return a natural sort key, so that `node10` comes after `node9`."""
     return re.sub(r"[0-9]+", lambda number: number[0].zfill(_MAX_DIGITS), name), name
 
 

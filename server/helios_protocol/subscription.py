@@ -1,4 +1,4 @@
-"""The messages that a client sends (guide, "Subscription Management")."""
+"""Encode and decode client-to-gateway messages (protocol docs, "Subscription Management")."""
 
 from typing import Final
 
@@ -10,13 +10,13 @@ from helios_protocol.topics import Topic
 
 
 def subscribe_frame(topics: frozenset[Topic]) -> str:
-    """Return a `subscribe` message for exactly these topics. It always contains a key for each topic."""
+    """Return a `subscribe` message that enables `topics` and explicitly disables all others."""
     wanted = {topic.value: topic in topics for topic in Topic}
     return encode({"type": "subscribe", "data": wanted}).decode()
 
 
 PING_FRAME: Final = '{"type":"ping"}'
-"""The ping has no timestamp, because the Go gateway disconnects a client whose timestamp it cannot parse."""
+"""JSON ping message. It has no timestamp, because the Go gateway disconnects clients on timestamps it cannot parse."""
 
 
 class Ping(Struct, frozen=True, gc=False):
@@ -34,13 +34,13 @@ class Unsubscribe(Struct, frozen=True, gc=False):
 
 
 class Ignored(Struct, frozen=True, gc=False):
-    """A client's well-formed WebSocket message whose `type` the gateway does not know."""
+    """A well-formed client message with an unknown `type`."""
 
     type: str
 
 
 class Refused(Struct, frozen=True, gc=False):
-    """The result of `decode_request` for a client's invalid message. `reason` is a text that says what is wrong."""
+    """The result of `decode_request` for an invalid client message. `reason` describes the problem."""
 
     reason: str
 
@@ -60,9 +60,9 @@ _flags = msgspec.json.Decoder(_Flags).decode
 
 
 def decode_request(frame: str | bytes) -> Request:
-    """Decode a client's message. A missing topic is off; an unknown topic or invalid input returns `Refused`.
+    """Decode a client message. Omitted topics are disabled; unknown topics and invalid input return `Refused`.
 
-    The Go gateway ignores unknown keys (wire.md §2), so that a misspelled topic silently turns everything off.
+    By contrast, the Go gateway ignores unknown keys (wire.md §2), so a misspelled topic silently disables everything.
     """
     try:
         request = _request(frame)
@@ -88,7 +88,7 @@ def _decode_subscribe(data: Raw) -> Subscribe | Refused:
         # msgspec ends its message with the path below `data`, as in "- at `$.status`".
         reason = str(error).replace("`$", "`data") if "`$" in str(error) else f"{error} - at `data`"
         if "unknown field" in reason:
-            # The key is the client's own text, of any length.
+            # Truncate, since the key is client input of arbitrary length.
             reason = f"{reason[:_MAX_REASON_LENGTH]}; the topics are {', '.join(Topic)}"
         return Refused(f"subscribe: {reason}")
     return Subscribe(frozenset(topic for topic in Topic if getattr(flags, topic.value)))

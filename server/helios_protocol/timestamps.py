@@ -1,10 +1,10 @@
-"""Converts timestamps (RFC 3339) and Go durations between text and nanoseconds.
+"""Parse and format RFC 3339 timestamps and Go durations as integer nanoseconds.
 
-A message keeps its texts, and they are parsed only when they are needed. `datetime` alone is not enough, because it has
-only microseconds.
+Messages keep the original strings, which are parsed on demand. `datetime` alone is not enough, because it only has
+microsecond precision.
 
-There are two forms of durations. Go's `Duration.String()` returns `24h30m0s`, `1m20.95963149s`, `350ms` or `12.345µs`.
-The Go gateway's uptime statistics have `1d4h5s`, without parts that are zero, and truncated to seconds.
+Durations come in two formats. Go's `Duration.String()` returns `24h30m0s`, `1m20.95963149s`, `350ms` or `12.345µs`.
+The Go gateway's uptime statistics use `1d4h5s`, which omits zero components and is truncated to seconds.
 """
 
 import re
@@ -16,7 +16,7 @@ from typing import Annotated, Final, TypeAlias
 
 
 class TimeKind(Enum):
-    """What a number of nanoseconds means, and so how it changes when this machine's clock is corrected."""
+    """Kind of nanosecond value, which determines how the value is adjusted when the local clock is corrected."""
 
     INSTANT = auto()
     DURATION = auto()
@@ -26,9 +26,9 @@ class TimeKind(Enum):
 EpochNs: TypeAlias = Annotated[int, TimeKind.INSTANT]
 """A point in time, in nanoseconds since the Unix epoch."""
 DurationNs: TypeAlias = Annotated[int, TimeKind.DURATION]
-"""A length of time, in nanoseconds."""
+"""A duration in nanoseconds."""
 OffsetNs: TypeAlias = Annotated[int, TimeKind.OFFSET]
-"""Another machine's clock minus this machine's, in nanoseconds."""
+"""A clock offset (remote minus local) in nanoseconds."""
 
 _RFC3339 = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?:([Zz])|([+-])(\d\d):?(\d\d))\Z", re.ASCII
@@ -39,20 +39,20 @@ NS_PER_MS: Final = 1_000_000
 MINUTE_NS: Final = 60 * NS
 DAY_NS: Final = 86_400 * NS
 MAX_TIME_NS: Final = 2**62
-"""This is the limit for what a user types. As a time, this is in the year 2116; as a duration, 146 years."""
+"""Upper bound for user-entered times and durations: the year 2116, or 146 years."""
 ZERO_TIME_S = -62_135_596_800
-"""This is Go's zero time, 0001-01-01T00:00:00Z, in seconds since the epoch. A gateway sends it for "never"."""
+"""Go's zero time (0001-01-01T00:00:00Z) in Unix seconds. Gateways use it to mean "never"."""
 
 
 def parse_timestamp(text: str) -> EpochNs | None:
-    """Parse a timestamp. Return None for Go's zero time, and if the text is not RFC 3339 with an offset."""
+    """Parse an RFC 3339 timestamp with an offset. Return None for invalid input or Go's zero time."""
     match = _RFC3339.match(text.strip())
     if match is None:
         return None
 
     year, month, day, hour, minute, second, fraction, _, sign, offset_h, offset_m = match.groups()
     try:
-        # A leap second is counted into the next minute, as Unix time does.
+        # A leap second rolls over into the next minute, as in Unix time.
         whole = datetime(int(year), int(month), int(day), int(hour), int(minute), tzinfo=UTC) - _EPOCH
     except ValueError:
         return None
@@ -71,14 +71,14 @@ def parse_timestamp(text: str) -> EpochNs | None:
 
 
 def parse_unix(unix_s: int | None) -> int | None:
-    """Convert seconds since the epoch to nanoseconds; None for None and for Go's zero time (year 1) or earlier."""
+    """Convert Unix seconds to nanoseconds. Return None if the input is None, or Go's zero time (year 1) or earlier."""
     return None if unix_s is None or unix_s <= ZERO_TIME_S else unix_s * NS
 
 
 def format_timestamp(at_ns: EpochNs, digits: int = 9) -> str:
-    """Return RFC 3339 in UTC, like `2026-11-23T10:31:00.123Z`, truncated to `digits` (0 to 9) after the second."""
+    """Format a time as RFC 3339 in UTC (`2026-11-23T10:31:00.123Z`), truncated to `digits` (0 to 9) decimals."""
     seconds, fraction = divmod(at_ns, NS)
-    # Not `fromtimestamp`, which ends in the year 3000 on Windows.
+    # Avoid `fromtimestamp`, which fails after the year 3000 on Windows.
     text = (_EPOCH + timedelta(0, seconds)).strftime("%Y-%m-%dT%H:%M:%S")
     if digits:
         text += f".{fraction:09d}"[: digits + 1]
@@ -100,18 +100,18 @@ _PART = r"(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|d|h|m|s)"
 _DURATION = re.compile(rf"([+-]?)((?:{_PART})+)\Z", re.ASCII)
 _PARTS = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|d|h|m|s)", re.ASCII)
 _WHOLE_UNITS = re.compile(r"(?:(\d{1,6})h)?(?:(\d{1,6})m)?(?:(\d{1,6})s)?\Z", re.ASCII)
-"""This is the usual case of both forms, which can be parsed faster."""
+"""Fast path for the common case of both formats: whole hours, minutes and seconds."""
 _PLAIN_NUMBER = re.compile(r"[+-]?\d+(?:\.\d*)?\Z", re.ASCII)
 
 
-@lru_cache(maxsize=64)  # each text is parsed several times: for its own message, and to compare it with the next one
+@lru_cache(maxsize=64)  # each string is parsed for its own message, and again for comparison with the next
 def parse_duration(text: str) -> int | None:
     """Parse a Go duration such as `1m20.5s` or `1d4h`.
 
     A number without a unit is in nanoseconds, like a `time.Duration` in JSON.
 
     Returns:
-        Nanoseconds, truncated; None if the text is not a duration, or too long for Go's int64.
+        The duration truncated to nanoseconds, or None if it is invalid or overflows Go's int64.
     """
     usual = _WHOLE_UNITS.match(text)
     if usual is not None and text:
@@ -132,12 +132,12 @@ def parse_duration(text: str) -> int | None:
 
 
 def _in_range(duration_ns: int) -> int | None:
-    """Return None if the duration exceeds Go's int64. A hostile text could contain a number too long to print."""
+    """Return the duration, or None if it overflows Go's int64. Untrusted input may be too large to even print."""
     return duration_ns if -(1 << 63) <= duration_ns < 1 << 63 else None
 
 
 def format_duration(duration_ns: int) -> str:
-    """Return the duration as Go's `Duration.String()` does: like `1.5s` or `26h0m0s`, without days."""
+    """Format a duration like Go's `Duration.String()`, such as `1.5s` or `26h0m0s`. The largest unit is hours."""
     if duration_ns == 0:
         return "0s"
 
@@ -166,5 +166,5 @@ def _fraction(number: int, size: int) -> str:
 
 
 def timestamp_or_none(at_ns: EpochNs | None) -> str | None:
-    """Format a time as RFC 3339 in UTC; None for None."""
+    """Format a time as RFC 3339 in UTC, passing None through."""
     return None if at_ns is None else format_timestamp(at_ns)

@@ -1,11 +1,11 @@
-"""Topic names. Everything else about a topic is declared with its message type, in `message_types.py`."""
+"""Subscription topic names. Other topic metadata is declared with the message types in `message_types.py`."""
 
 from enum import StrEnum
 from typing import Final
 
 
 class Topic(StrEnum):
-    """What a client can subscribe to. Checkpoints have counts in this order, so a new topic goes at the end."""
+    """A subscription topic. Checkpoints store counts in this order, so append new topics at the end."""
 
     STATUS = "status"
     LATENCY = "latency"
@@ -17,4 +17,4 @@ class Topic(StrEnum):
 
 
 ALL_TOPICS: Final = frozenset(Topic)
-"""These are the topics of a client that has never sent a `subscribe` (guide, "Default Subscription")."""
+"""All topics, the default until a client sends `subscribe` (protocol docs, "Default Subscription")."""
