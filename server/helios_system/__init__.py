@@ -1,1 +1,1 @@
-"""Tasks, file ownership and differences between systems, for the gateway and the app."""
+"""System utilities shared by the gateway and the app: asyncio tasks, file ownership and platform differences."""

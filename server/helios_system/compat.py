@@ -1,4 +1,4 @@
-"""What differs between systems: the clock, commands, files, and the texts of errors."""
+"""Cross-platform helpers for clocks, commands, file paths and OS error messages."""
 
 import errno
 import os
@@ -10,20 +10,20 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-# If one system lacks a name, add a function to this package that compares `sys.platform`. mypy needs that.
+# For platform-specific APIs, add a function to this package that checks `sys.platform` directly, as mypy requires.
 IS_WINDOWS: Final = sys.platform == "win32"
 IS_MACOS: Final = sys.platform == "darwin"
 IS_LINUX: Final = sys.platform == "linux"
 
 NO_CONSOLE_WINDOW: Final = 0x0800_0000 if IS_WINDOWS else 0
-"""Without these `creationflags` (CREATE_NO_WINDOW), Windows opens a console for a command that the app starts."""
+"""Subprocess `creationflags` (CREATE_NO_WINDOW) that stop Windows from opening a console window."""
 
 
 def elapsed_ns() -> int:
-    """Return monotonic nanoseconds that keep counting while the machine sleeps. Only differences are meaningful.
+    """Return monotonic time in nanoseconds, including time spent suspended. Only differences are meaningful.
 
-    `time.monotonic` stops then on Linux and macOS. On Windows it has steps of 15.6 ms before Python 3.13, so short
-    durations need this clock or `time.perf_counter`.
+    `time.monotonic` stops during suspend on Linux and macOS. On Windows, its resolution is 15.6 ms before Python 3.13,
+    so measure short durations with this clock or `time.perf_counter`.
     """
     if sys.platform == "win32":
         now_ns = time.perf_counter_ns()
@@ -33,7 +33,10 @@ def elapsed_ns() -> int:
 
 
 def split_command(command: str) -> list[str]:
-    """Return the words of a command. On Windows, a backslash is part of a path. Raises ValueError for an open quote."""
+    """Split a command line into arguments, treating backslashes literally on Windows.
+
+    Raises ValueError for an unclosed quote.
+    """
     words = shlex.shlex(command, posix=True)
     words.whitespace_split = True
     words.commenters = ""
@@ -42,7 +45,7 @@ def split_command(command: str) -> list[str]:
 
 
 def find_windows_program(program: str) -> Path:
-    """Locate a program without searching the working directory, as `CreateProcess` and `shutil.which` would.
+    """Locate an executable. Unlike `CreateProcess` and `shutil.which`, never search the working directory.
 
     Args:
         program: An absolute path, or a file name to look up in `PATH`. The `.exe` suffix is optional.
@@ -68,10 +71,10 @@ def find_windows_program(program: str) -> Path:
 
 
 def join_command(words: Iterable[str]) -> str:
-    """Quote and join words, which can be untrusted, into a command for a POSIX shell, or PowerShell on Windows."""
+    """Quote and join possibly untrusted arguments into a command for a POSIX shell, or PowerShell on Windows."""
     if not IS_WINDOWS:
         return shlex.join(words)
-    # PowerShell also ends a text at typographic quotes.
+    # PowerShell also treats typographic quotes as string delimiters.
     quoted = ((word, re.sub("(['‘-‛])", r"\1\1", word)) for word in words)
     return " ".join(word if re.fullmatch(r"[\w:./\\-]+", word) else f"'{inside}'" for word, inside in quoted)
 
@@ -82,10 +85,10 @@ def sqlite_uri(path: Path) -> str:
 
 
 def system_reason(error: OSError) -> str:
-    """Return the system's text for an error, without the address that asyncio adds; "" if it has none."""
+    """Return the OS error message without the address that asyncio adds, or "" if there is none."""
     if isinstance(error, ConnectionRefusedError) and error.errno:
         return "Connection refused"
-    # Most errors of Windows have the number of “Invalid argument”.
+    # On Windows, most errors have the errno for “Invalid argument”.
     if IS_WINDOWS or not error.errno:
         return (error.strerror or "").rstrip(".")
     return os.strerror(error.errno)

@@ -1,4 +1,4 @@
-"""The limit on a process's open files."""
+"""Query and raise the process's open file limit."""
 
 import sys
 from typing import Final
@@ -10,7 +10,7 @@ _MAX_OPEN_FILES: Final = 65_536
 
 
 def max_open_files() -> int:
-    """Return how many files and sockets this process can open, at most 65 536."""
+    """Return the maximum number of files and sockets that this process can open, capped at 65,536."""
     limit = _MAX_OPEN_FILES
     if sys.platform != "win32" and (soft := resource.getrlimit(resource.RLIMIT_NOFILE)[0]) != resource.RLIM_INFINITY:
         limit = min(limit, soft)
@@ -18,7 +18,7 @@ def max_open_files() -> int:
 
 
 def raise_open_files() -> None:
-    """Raise the soft limit of open files to the hard limit (at most 65 536), as Go's runtime does."""
+    """Raise the soft open file limit to the hard limit (capped at 65,536), as Go's runtime does."""
     if sys.platform != "win32":
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         wanted = _MAX_OPEN_FILES if hard == resource.RLIM_INFINITY else min(_MAX_OPEN_FILES, hard)

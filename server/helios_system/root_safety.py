@@ -1,6 +1,6 @@
-"""What root must not trust: folders, files and links that another user can change.
+"""Reject paths controlled by other users when running as root.
 
-For every other user, and on Windows, nothing is refused. Access control lists count through the group's permissions.
+The checks do nothing for non-root users or on Windows. ACLs are covered through the group permission bits.
 """
 
 import errno
@@ -14,18 +14,18 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 _MAX_LINKS: Final = 40
-"""A path can go through this many links, as on Linux."""
+"""Maximum number of symlinks followed when resolving a path, as on Linux."""
 _FOLDERS: Final = {
     "XDG_CONFIG_HOME": ".config",
     "XDG_DATA_HOME": ".local/share",
     "XDG_STATE_HOME": ".local/state",
     "XDG_CACHE_HOME": ".cache",
 }
-"""These are the variables of the XDG Base Directory Specification, with their defaults in the home folder."""
+"""XDG Base Directory variables and their defaults relative to the home directory."""
 
 
 class UntrustedError(OSError):
-    """The program runs as root, and refuses a path that another user controls.
+    """Raised when a process running as root encounters a path that another user controls.
 
     Args:
         reason: Completes the message "the program runs as root, and …", such as "another user can change /tmp/x".
@@ -39,7 +39,7 @@ class UntrustedError(OSError):
 
 
 def user_id() -> int | None:
-    """Return the effective user of this process; None on Windows."""
+    """Return the effective user ID, or None on Windows."""
     if sys.platform == "win32":
         user = None
     else:
@@ -53,12 +53,13 @@ def is_root() -> bool:
 
 
 def use_own_folders(program: str) -> None:
-    """As root, stop using home, XDG and temporary folders that another user can change, and say so on stderr.
+    """When running as root, ignore home, XDG and temporary directories that other users can modify.
 
-    This changes `os.environ`, so that it also holds for Qt, the keyring and the alert command.
+    Prints a warning to stderr. Modifies `os.environ`, so the change also applies to Qt, the keyring and the alert
+    command.
 
     Args:
-        program: The program's name, with which the message begins.
+        program: The program name to prefix the warning with.
     """
     if not is_root():
         return
@@ -73,7 +74,7 @@ def use_own_folders(program: str) -> None:
     if not all(_is_own_folder(home / default) for name, default in _FOLDERS.items() if not environment.get(name)):
         ignored.insert(0, "HOME")
         environment["HOME"] = str(Path("~root").expanduser())
-        # The window still has to reach the user's display, as after `ssh -X`.
+        # The GUI still has to reach the user's display, as after `ssh -X`.
         environment.setdefault("XAUTHORITY", str(home / ".Xauthority"))
 
     if ignored:
@@ -82,14 +83,14 @@ def use_own_folders(program: str) -> None:
 
 
 def is_trusted(path: Path) -> bool:
-    """Return False if this is root, and another user can change the file or any folder or link that leads to it."""
+    """Return whether a path is trusted. False only if running as root and another user can modify any component."""
     return not is_root() or _shared_part(path) is None
 
 
 def check_trusted(path: Path) -> None:
-    """As root, raise `UntrustedError` if another user can change the file, or a folder or link that leads to it.
+    """Raise `UntrustedError` if running as root and another user can modify any component of the path.
 
-    Call it before a file decides what the program does.
+    Call this before reading a file that controls the application's behaviour.
     """
     if is_root() and (part := _shared_part(path)) is not None:
         raise UntrustedError(f"another user can change {part}")
@@ -107,9 +108,9 @@ def check_owner(path: Path) -> None:
 
 
 def resolve_output(path: Path) -> Path:
-    """Return the absolute path of a file to write, without links. The folder may be another user's.
+    """Resolve an output path to an absolute path without symlinks. The directory may belong to another user.
 
-    As root, raises `UntrustedError` for a link that another user can have placed.
+    When running as root, raises `UntrustedError` for a symlink that another user may have planted.
     """
     if not is_root():
         return path.resolve()
@@ -123,11 +124,12 @@ def resolve_output(path: Path) -> Path:
 
 
 def open_secret(path: Path) -> BinaryIO:
-    """Open a file whose content will be sent to a server. It may be another user's. Raises OSError.
+    """Open a secret file whose contents will be sent to a server. The file may belong to another user.
 
-    As root, raises `UntrustedError` for a link that another user can have placed: it could lead to any file.
+    Raises OSError on failure. When running as root, raises `UntrustedError` for a symlink that another user may have
+    planted, since it could point to any file.
     """
-    # With another name, it is root's own link, like /dev/stdin, which can lead to a pipe without a path.
+    # A different name implies a root-owned link such as /dev/stdin, which may point to a pipe that has no path.
     if sys.platform != "win32" and is_root() and (resolved := resolve_output(path)).name == path.name:
         return open(resolved, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NOFOLLOW))
     return path.open("rb")
@@ -137,7 +139,7 @@ def keep_permissions(old: Path, new_descriptor: int) -> None:
     """Copy a file's permission bits to its replacement. Does nothing on Windows. Raises OSError.
 
     Args:
-        old: The file to be replaced. It is ignored if it is missing, not a regular file, or, as root, another user's.
+        old: The file to be replaced. Ignored if missing, not a regular file, or (as root) owned by another user.
         new_descriptor: The file descriptor of the open replacement.
     """
     with suppress(FileNotFoundError):
@@ -147,21 +149,21 @@ def keep_permissions(old: Path, new_descriptor: int) -> None:
 
 
 def give_to_owner_of(folder: Path, descriptor: int) -> None:
-    """Give the open file `descriptor` the user and group of `folder`. Does nothing unless root. Raises OSError."""
+    """Set an open file's owner and group to match `folder`, if running as root. Raises OSError on failure."""
     if sys.platform != "win32" and is_root():
         status = folder.stat()
         os.fchown(descriptor, status.st_uid, status.st_gid)
 
 
 def check_opened(connection: sqlite3.Connection, resolved: Path) -> None:
-    """As root, verify that SQLite opened the intended file, and not a link that replaced it. Call it after connecting.
+    """When running as root, verify that a new connection opened the intended file and not a substituted symlink.
 
     Args:
         connection: The new connection.
         resolved: The path that was opened, from `resolve_output`.
 
     Raises:
-        UntrustedError: SQLite opened another file. The connection is closed then.
+        UntrustedError: SQLite opened a different file. The connection is closed first.
     """
     if is_root():
         connection.text_factory = os.fsdecode
@@ -177,10 +179,10 @@ def _is_own_folder(folder: Path) -> bool:
 
 
 def _shared_part(path: Path | str) -> Path | None:
-    """Return the first file, folder or link on the way to `path` that another user can change or create."""
+    """Return the first component of `path` that another user can modify or create, or None."""
     for part, status in _walk(Path(path)):
         if status is None:
-            # The sticky bit protects only what exists already.
+            # The sticky bit only protects existing entries.
             if os.path.isdir(part.parent) and part.parent.stat().st_mode & stat.S_ISVTX:  # noqa: PTH112 - never raises
                 return part.parent
         elif _is_shared(status):
@@ -193,12 +195,12 @@ def _is_shared(status: os.stat_result) -> bool:
     if status.st_uid != 0:
         return True
     if stat.S_ISLNK(mode) or stat.S_ISCHR(mode) or (stat.S_ISDIR(mode) and mode & stat.S_ISVTX):
-        return False  # like /dev/null and /tmp, where others cannot replace what is root's
+        return False  # e.g. /dev/null and /tmp, where other users cannot replace root's entries
     return bool(mode & stat.S_IWOTH or (mode & stat.S_IWGRP and status.st_gid != 0))
 
 
 def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
-    """Resolve `path` like the system, and yield each step with its status (None if missing). The target is last."""
+    """Resolve `path` as the kernel does, yielding each step and its `lstat` (None if missing), target last."""
     current = Path("/")
     remaining = list(path.absolute().parts[1:])
     links = 0
@@ -207,7 +209,7 @@ def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
         part = current.parent if name == ".." else current / name
         try:
             status = part.lstat()
-        except (OSError, ValueError):  # ValueError: with a null character
+        except (OSError, ValueError):  # ValueError: the path contains a null character
             status = None
         yield part, status
 

@@ -1,4 +1,4 @@
-"""The declaration of a setting at its field, from which files, examples, docs and dialogs are made."""
+"""Field metadata for settings, used to generate configuration files, examples, docs and dialogs."""
 
 import sys
 from collections.abc import Mapping
@@ -8,7 +8,7 @@ from msgspec import Meta
 
 PositiveInt = Annotated[int, Meta(gt=0)]
 PositiveFloat = Annotated[float, Meta(gt=0, le=sys.float_info.max)]
-"""The upper bound excludes infinity."""
+"""A positive, finite float. The upper bound excludes infinity."""
 
 
 class _Details(TypedDict, total=False):
@@ -19,10 +19,10 @@ class _Details(TypedDict, total=False):
         example: A value in TOML syntax, for a string with a pattern or a setting whose default is None. For a table, a
             whole line.
         choices: The label in the dialog for each value of a Literal, in display order.
-        is_secret: The dialog hides the text.
-        is_path: In the gateway's file, a relative path starts at the folder of that file.
-        is_reloadable: The gateway applies a change on SIGHUP; all others need a restart.
-        is_computed: The default depends on the system, so the docs leave it out.
+        is_secret: Whether the dialog masks the value.
+        is_path: Whether relative values are resolved against the directory of the gateway's configuration file.
+        is_reloadable: Whether the gateway applies changes on SIGHUP. Other settings require a restart.
+        is_computed: Whether the default is system-dependent, and so omitted from the docs.
     """
 
     unit: str

@@ -1,4 +1,4 @@
-"""TCP sockets that behave alike on the event loops of all systems, also if the peer resets a connection."""
+"""TCP socket helpers that behave consistently across platforms, including when the peer resets the connection."""
 
 import asyncio
 import errno
@@ -10,20 +10,20 @@ from helios_system.compat import IS_WINDOWS
 
 _ACCEPT_POLL_S: Final = 0.025
 _CLIENT_IS_GONE: Final = frozenset({errno.ECONNABORTED, errno.ECONNRESET, errno.ENOTCONN})
-"""These are the errors of `accept` on macOS, on Windows and under Wine. Linux returns the dead connection."""
+"""Errors from `accept` for a disconnected client on macOS, Windows and Wine. Linux returns the dead connection."""
 
 
-# WORKAROUND(Python 3.11): on Windows, asyncio shuts a socket down before it closes it. After a reset that fails, so it
+# WORKAROUND(Python 3.11): on Windows, asyncio shuts a socket down before closing it. That fails after a reset, so it
 # logs a traceback and leaves the socket open. Remove this class when asyncio ignores that error.
 class _Socket(socket.socket):
     def shutdown(self, how: int, /) -> None:
-        """Shut the connection down, unless it has ended already."""
+        """Shut down the connection, ignoring errors if it is already closed."""
         with suppress(OSError):
             super().shutdown(how)
 
 
 def client_socket(address_info: tuple[int, int, int, str, Any]) -> socket.socket:
-    """Return a new socket for one result of `getaddrinfo`. This is a `socket_factory` for aiohttp."""
+    """Create a socket for a `getaddrinfo` result. Intended as aiohttp's `socket_factory`."""
     family, kind, protocol, _name, _address = address_info
     return _Socket(family, kind, protocol)
 
@@ -32,7 +32,7 @@ def client_socket(address_info: tuple[int, int, int, str, Any]) -> socket.socket
 # the port, and `sock_accept` logs a traceback.
 # Replace this function with `sock_accept` when https://github.com/python/cpython/issues/93821 is fixed.
 async def accept(listener: socket.socket) -> tuple[socket.socket, str]:
-    """Wait for a client of a non-blocking listener. If one waits already, no other task runs meanwhile.
+    """Accept a connection on a non-blocking listener. Does not yield to the event loop if one is already pending.
 
     Returns:
         The non-blocking connection, and the client's IP address.
@@ -48,7 +48,7 @@ async def accept(listener: socket.socket) -> tuple[socket.socket, str]:
         except OSError as error:
             if error.errno not in _CLIENT_IS_GONE:
                 raise
-            await asyncio.sleep(0)  # a flood of resets must not stop all else
+            await asyncio.sleep(0)  # a flood of resets must not starve other tasks
         else:
             connection = _Socket(accepted.family, accepted.type, accepted.proto, accepted.detach())
             connection.setblocking(False)
@@ -57,7 +57,8 @@ async def accept(listener: socket.socket) -> tuple[socket.socket, str]:
 
 async def _wait_for_client(listener: socket.socket) -> None:
     if IS_WINDOWS:
-        # Its loop cannot watch a socket. A selector loop could, but it starts no commands, and holds only 512 sockets.
+        # The proactor loop has no `add_reader`. A selector loop does, but it cannot run subprocesses and is limited to
+        # 512 sockets.
         await asyncio.sleep(_ACCEPT_POLL_S)
         return
 

@@ -1,7 +1,7 @@
-"""Runs background tasks so that none of them can fail unnoticed. The gateway uses this module, too.
+"""Supervision helpers that keep asyncio background tasks from failing silently. Shared by the app and the gateway.
 
-- `asyncio.TaskGroup`, `in_background` and `run_until_first_end`: if a task fails, its owner fails.
-- `keep_running`: the failure is logged, and the task starts again.
+- `asyncio.TaskGroup`, `in_background` and `run_until_first_end`: the failure propagates to the owner.
+- `keep_running`: the failure is logged, and the task is restarted.
 - `Tasks`: the failure is reported, and the other tasks continue.
 """
 
@@ -25,12 +25,12 @@ def report_error(error: BaseException, name: str = "a background task") -> None:
 
 
 def error_name(error: BaseException) -> str:
-    """Return the type of an unexpected error. Its message is left out, because it can contain a secret."""
+    """Return an exception's type name. The message is omitted because it may contain secrets."""
     return error_name(error.exceptions[0]) if isinstance(error, BaseExceptionGroup) else type(error).__name__
 
 
 async def shielded(future: asyncio.Future[T]) -> T:
-    """Return the result of a future, which continues if this task is cancelled.
+    """Await a future without cancelling it if the current task is cancelled.
 
     This replaces `asyncio.shield`, which since Python 3.14 logs a later exception even if another task handles it.
     """
@@ -40,7 +40,7 @@ async def shielded(future: asyncio.Future[T]) -> T:
 
 
 async def uninterrupted(work: Awaitable[object]) -> None:
-    """Await something to its end. If this task is cancelled meanwhile, that takes effect afterwards."""
+    """Await `work` to completion, deferring any cancellation of the current task until afterwards."""
     task = asyncio.ensure_future(work)
     is_cancelled = False
     while not task.done():
@@ -54,7 +54,7 @@ async def uninterrupted(work: Awaitable[object]) -> None:
 
 
 class Tasks:
-    """Runs independent coroutines on the running loop. If one fails, the others continue. Call `close` at the end.
+    """A set of independent background tasks. If one fails, the others continue. Call `close` when done.
 
     Args:
         failed: Called with the exception of each task that fails, but not after a cancellation. By default, the loop's
@@ -73,14 +73,14 @@ class Tasks:
         If the coroutine raises, the `failed` callback gets the exception, and the other tasks continue.
         """
         if self._loop is None or self._loop.is_closed():
-            self._loop = asyncio.get_running_loop()  # kept, because Qt can call a slot while the loop pauses
+            self._loop = asyncio.get_running_loop()  # cached, because Qt may call a slot while the loop is paused
         task = self._loop.create_task(coroutine, name=name)
         self._running.add(task)
         task.add_done_callback(self._end)
         return task
 
     async def wait(self) -> None:
-        """Wait until all tasks have ended, also those that are started meanwhile."""
+        """Wait for all tasks to finish, including any started while waiting."""
         while self._running:
             await asyncio.wait(self._running)
 
@@ -90,7 +90,7 @@ class Tasks:
             self._cancelled.add(task)
 
     async def close(self) -> None:
-        """Cancel all tasks, and wait for them."""
+        """Cancel all tasks and wait for them to finish."""
         running = tuple(self._running)
         for task in running:
             self.cancel(task)
@@ -105,10 +105,10 @@ class Tasks:
 
 
 class LatestTask:
-    """Runs only the latest coroutine, for work that a newer request makes useless.
+    """Task runner that cancels the previous coroutine when a new one supersedes it.
 
     Args:
-        tasks: Owns the started tasks: it reports their failures, and cancels them when it is closed.
+        tasks: The owner of the started tasks, which reports their failures and cancels them on close.
     """
 
     def __init__(self, tasks: Tasks) -> None:
@@ -117,11 +117,11 @@ class LatestTask:
 
     @property
     def is_running(self) -> bool:
-        """Whether the last coroutine has neither ended nor been cancelled."""
+        """Whether the latest coroutine is still running and has not been cancelled."""
         return self._task is not None and not self._task.done()
 
     def start(self, coroutine: Coroutine[Any, Any, Any]) -> None:
-        """Cancel the running coroutine, and start this one."""
+        """Start a coroutine, cancelling the previous one."""
         self.cancel()
         self._task = self._tasks.start(coroutine)
 
@@ -134,9 +134,9 @@ class LatestTask:
 
 @asynccontextmanager
 async def in_background(coroutine: Coroutine[Any, Any, Any], name: str) -> AsyncIterator[asyncio.Task[None]]:
-    """Run a coroutine until the block is left. If it fails, the block is cancelled and raises its exception.
+    """Run a coroutine for the duration of the block. If it fails, cancel the block and propagate the exception.
 
-    Unlike a task group, this wraps no exception in an `ExceptionGroup`, and never forgets that it was cancelled.
+    Unlike a task group, this does not wrap exceptions in an `ExceptionGroup`, and never swallows a cancellation.
 
     Args:
         coroutine: The background work. At the end of the block, it is cancelled and awaited.
@@ -170,7 +170,7 @@ async def in_background(coroutine: Coroutine[Any, Any, Any], name: str) -> Async
 
 
 async def run_until_first_end(*coroutines: Coroutine[Any, Any, Any]) -> None:
-    """Run coroutines until one of them ends, then cancel the others. Raises the exception of the first that fails."""
+    """Run coroutines concurrently until one finishes, then cancel the rest. The first failure is propagated."""
     errors: list[BaseException] = []
     tasks = Tasks(errors.append)
     try:
@@ -188,14 +188,14 @@ async def keep_running(
     name: str,
     on_failure: Callable[[Exception, float], None] = lambda _error, _pause_s: None,
 ) -> None:
-    """Call `run` until it returns. After an exception, log it, and call `run` again after a pause.
+    """Call `run` until it returns normally, logging exceptions and retrying with exponential backoff.
 
-    The pause doubles up to `MAX_PAUSE_S` while the failures continue; only the first failure is reported in full.
+    The delay doubles up to `MAX_PAUSE_S` while the failures continue; only the first failure is reported in full.
 
     Args:
         run: Creates the coroutine for each attempt.
-        name: What runs, for the log, such as "accepting connections".
-        on_failure: Called after each failure, with the exception and the pause in seconds.
+        name: A description for the log, such as "accepting connections".
+        on_failure: Called after each failure, with the exception and the delay in seconds.
     """
     loop = asyncio.get_running_loop()
     owner = asyncio.current_task()
@@ -217,7 +217,7 @@ async def keep_running(
             else:
                 pause_s = min(2 * pause_s, MAX_PAUSE_S)
             _log.error("%s failed (%s), and starts again in %.0f s", name, error_name(error), pause_s)
-            loop.call_soon(on_failure, error, pause_s)  # as a callback, so that its own failure is only reported
+            loop.call_soon(on_failure, error, pause_s)  # as a callback, so its errors are reported instead of raised
         else:
             return
         await asyncio.sleep(pause_s)

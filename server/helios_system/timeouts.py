@@ -1,4 +1,4 @@
-"""Timeouts: one that is no error, and one that does not blame a server if this process was late."""
+"""Asyncio timeout helpers: a timeout that does not raise, and a timeout that tolerates event loop lag."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable
@@ -7,9 +7,9 @@ from typing import Final
 
 _STEP_S: Final = 0.25
 _LATE_S: Final = 0.1
-"""A request on a new connection needs about twenty turns of the loop, which must fit into a timeout of 3 s."""
+"""Lag above which the loop counts as overloaded. A request on a new connection needs about 20 iterations in 3 s."""
 _LATE_SHARE: Final = 0.1
-"""Late time counts a little, so that a process that is always late still notices a dead connection."""
+"""Fraction of lagged time that counts towards the timeout, so an overloaded process still detects dead connections."""
 _MAX_LATE_STEP_S: Final = 1.0
 
 
@@ -22,12 +22,13 @@ async def wait_at_most(timeout_s: float | None, waiting: Awaitable[object]) -> N
 
 @asynccontextmanager
 async def patient_timeout(timeout_s: float) -> AsyncIterator[None]:
-    """Like `asyncio.timeout`, but time during which the event loop is overloaded counts at most a tenth.
+    """Time out like `asyncio.timeout`, but count at most a tenth of the time that the event loop is overloaded.
 
-    The response may then be waiting in the socket. Giving up would cost a new connection, and add to the load.
+    Under load, the response may already be waiting in the socket. Timing out would force a reconnect and add to the
+    load.
 
     Raises:
-        TimeoutError: The time is up, and the `async with` block was cancelled.
+        TimeoutError: The timeout expired and the `async with` block was cancelled.
     """
     loop = asyncio.get_running_loop()
     timer: asyncio.TimerHandle
