@@ -1,11 +1,11 @@
-"""Serves one Nomad server (hashicorp/raft) to Helios Desktop. Copy it for a node in any other language.
+"""Example sidecar that exposes a Nomad server (hashicorp/raft) to Helios Desktop.
 
-Run one beside each server, and log in as `admin`:
+Use it as a template for nodes that are not written in Python. Run one sidecar per server, and log in as `admin`:
 
     HELIOS_PASSWORD=choose-your-own python nomad_sidecar.py http://127.0.0.1:4646 --port 8080
 
-A node is named by its Raft address, which is all that it knows about its peers. Nomad reports no uptime, so none is
-sent. Changes of role and of peers are not published either: Helios Desktop infers them from the statuses.
+Nodes are named by Raft address, which is all that a node knows about its peers. Nomad reports no uptime, so none is
+sent. Role and peer changes are not published either: Helios Desktop infers them from status messages.
 """
 
 import argparse
@@ -21,7 +21,10 @@ from helios_gateway.api import NodeGateway
 
 
 def read_status(nomad_url: str) -> dict[str, Any]:
-    """Ask the node each time, and raise if that fails. A stored status would show a dead node as healthy."""
+    """Fetch the node's current Raft status from the Nomad API.
+
+    Errors propagate, since falling back to a cached status would show a dead node as healthy.
+    """
     headers = {"X-Nomad-Token": os.environ.get("NOMAD_TOKEN", "")}
     with urlopen(Request(f"{nomad_url}/v1/agent/self", headers=headers), timeout=1) as response:  # noqa: S310 - the operator's URL
         agent = json.load(response)

@@ -1,7 +1,7 @@
-"""Starts a real Raft cluster on this machine: PySyncObj nodes, each with a gateway, and a client that writes.
+"""Run a local Raft cluster of PySyncObj nodes, each with its own gateway, and a client that generates writes.
 
-PySyncObj is not Helios. It is another implementation of Raft, served with the same protocol. `Node` shows how to serve
-a node of your own; the rest starts and stops the processes. It needs Linux or macOS.
+PySyncObj is a Raft implementation unrelated to Helios, exposed here through the Helios protocol. `Node` shows how to
+serve your own node; the remaining code manages the processes. Requires Linux or macOS.
 """
 
 import argparse
@@ -33,17 +33,17 @@ STATES = ("Follower", "Candidate", "Leader")
 
 @dataclass(frozen=True)
 class Cluster:
-    """What all processes must know. `names` has the name of each node by its Raft address."""
+    """Cluster configuration shared by all processes. `names` maps Raft addresses to node names."""
 
     names: dict[str, str]
     first_port: int
     folder: Path
     secret: str
     is_guide_only: bool = False
-    """Whether to send only what the Helios guide documents, without percentiles or per-follower latency."""
+    """Whether to send only the fields in the Helios protocol docs, omitting percentiles and per-follower latency."""
 
     def configuration(self, **options: Any) -> SyncObjConf:
-        """Return the settings of PySyncObj, with timeouts that a busy machine does not exceed."""
+        """Return the PySyncObj configuration, with timeouts long enough for a busy machine."""
         return SyncObjConf(
             raftMinTimeout=3,
             raftMaxTimeout=5,
@@ -52,14 +52,14 @@ class Cluster:
             connectionRetryTime=1,
             leaderFallbackTimeout=10,
             commandsWaitLeader=False,
-            password=self.secret,  # PySyncObj unpickles what it receives, so other local users must stay out
+            password=self.secret,  # PySyncObj unpickles incoming data, so keep other local users out
             **options,
         )
 
 
 @dataclass(frozen=True)
 class RoundTrips:
-    """The number of responses from one follower, and the latest 100 round trips."""
+    """A follower's response count and its 100 most recent round-trip times."""
 
     count: int = 0
     recent_ms: tuple[float, ...] = ()
@@ -79,14 +79,14 @@ def latency_stats(links: Collection[RoundTrips]) -> dict[str, float]:
 
 
 class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no types
-    """Measures the round trips of AppendEntries: the leader adds the time, and the follower sends it back."""
+    """Transport that measures AppendEntries round trips: the leader adds a timestamp, which the follower echoes."""
 
     totals: ClassVar[dict[str, float]] = {}
     by_address: ClassVar[dict[str, RoundTrips]] = {}
     leaders_time: float | None = None
 
     def send(self, node: Any, message: dict[str, Any]) -> Any:
-        """Send a message of Raft with the time."""
+        """Send a Raft message with a timestamp attached."""
         sent = time.monotonic() if message["type"] == "append_entries" else self.leaders_time
         return super().send(node, message | {"sent": sent})
 
@@ -97,7 +97,7 @@ class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no ty
             took_ms = (time.monotonic() - message["sent"]) * 1000
             old = self.totals
             count = old.get("count", 0) + 1
-            # A new dictionary each time, because the gateway reads it from its own thread.
+            # Replace the dict instead of mutating it, because the gateway reads it from another thread.
             TimedTransport.totals = {
                 "count": count,
                 "avg_value_ms": (old.get("avg_value_ms", 0) * (count - 1) + took_ms) / count,
@@ -112,7 +112,7 @@ class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no ty
 
 
 class Node:
-    """One member of the cluster, which replicates a counter, and its gateway."""
+    """A cluster member that replicates a counter and runs its own gateway."""
 
     def __init__(self, cluster: Cluster, address: str, session: int) -> None:
         self.cluster = cluster
@@ -142,7 +142,7 @@ class Node:
         self.raft = SyncObj(address, peers, configuration, [self.counter], transportClass=TimedTransport)
 
     def status(self) -> dict[str, Any]:
-        """Return what this node knows about the cluster."""
+        """Return this node's Raft status."""
         status = self.raft.getStatus()
         return {
             "node_id": self.name,
@@ -155,7 +155,7 @@ class Node:
         }
 
     def latency(self) -> dict[str, Any] | None:
-        """Return the round trips that this node has measured as the leader; None if there are none."""
+        """Return the round-trip statistics measured while this node was leader, or None if there are no samples."""
         if self.cluster.is_guide_only:
             return {"aggregated": {"append_entries": TimedTransport.totals}} if TimedTransport.totals else None
 
@@ -170,12 +170,12 @@ class Node:
         }
 
     def uptime(self) -> dict[str, Any]:
-        """Return how long this process has run. The sum of all runs is not known."""
+        """Return the uptime of this process. The total uptime across restarts is not tracked."""
         uptime = f"{time.monotonic() - self.started:.1f}s"
         return {"current_uptime": uptime, "total_sessions": self.session, "total_uptime": None}
 
     def state_changed(self, old: int, new: int) -> None:
-        """Publish a new role. PySyncObj calls this from its thread, just before a candidate raises its term."""
+        """Publish a role change. PySyncObj calls this from its thread, just before a candidate increments its term."""
         TimedTransport.by_address = {}  # round trips from an earlier leadership are obsolete
 
         term = self.raft.raftCurrentTerm
@@ -184,7 +184,7 @@ class Node:
         self.gateway.publish("state_change", {"old_state": STATES[old], "new_state": STATES[new], "term": term})
 
     def write_snapshot(self, path: str, raft_data: tuple[Any, ...]) -> None:
-        """Save the counter with the last entries of the log, and publish that."""
+        """Save the counter and the last log entries, and publish a snapshot event."""
         started = time.monotonic()
         size = Path(path).write_bytes(pickle.dumps((self.counter.get(), raft_data)))
         _command, index, term = raft_data[0]
@@ -192,17 +192,17 @@ class Node:
         self.gateway.publish("snapshot", {"index": index, "term": term, "size_bytes": size, "duration_ms": took_ms})
 
     def read_snapshot(self, path: str) -> Any:
-        """Restore the counter, and return the part that belongs to PySyncObj."""
+        """Restore the counter from a snapshot and return PySyncObj's Raft data."""
         value, raft_data = pickle.loads(Path(path).read_bytes())  # noqa: S301 - written by a node of this cluster
         self.counter.set(value, _doApply=True)
         return raft_data
 
 
 def run_node(cluster: Cluster, address: str, session: int) -> None:
-    """Run a node until it is killed, or the process that started it has ended."""
+    """Run a node until it is killed or its parent process exits."""
     node = Node(cluster, address, session)
     parent = multiprocessing.parent_process()
-    logging.getLogger("helios_gateway").setLevel(logging.ERROR)  # after a restart, clients come with old tokens
+    logging.getLogger("helios_gateway").setLevel(logging.ERROR)  # clients present stale tokens after a restart
     try:
         with node.gateway:
             while parent and parent.is_alive():
@@ -215,13 +215,13 @@ def run_node(cluster: Cluster, address: str, session: int) -> None:
 
 
 def say(text: str) -> None:
-    """Print a line with the time."""
+    """Print a timestamped line."""
     sys.stdout.write(f"{time.strftime('%H:%M:%S')}  {text}\n")
     sys.stdout.flush()
 
 
 class Supervisor:
-    """Starts the nodes, and says when one has ended."""
+    """Process supervisor that starts the nodes and reports when they exit."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -230,11 +230,11 @@ class Supervisor:
         self.should_start = True
 
     def request_start(self, *_signal: object) -> None:
-        """Let the next `check` start the nodes that do not run."""
+        """Schedule all stopped nodes to be started by the next `check`."""
         self.should_start = True
 
     def check(self) -> None:
-        """Report the nodes that have ended, and start them if that was requested."""
+        """Report nodes that have exited, and start stopped nodes if requested."""
         should_start = self.should_start
         self.should_start = False
         for address, name in self.cluster.names.items():
@@ -253,21 +253,21 @@ class Supervisor:
         process = multiprocessing.get_context("spawn").Process(target=run_node, args=arguments)
         self.running[address] = process
 
-        # The node inherits this, so that Ctrl+C reaches only this process, which then ends the nodes.
+        # The child inherits SIG_IGN, so Ctrl+C only interrupts the supervisor, which then kills the nodes.
         handler = signal.signal(signal.SIGINT, signal.SIG_IGN)
         process.start()
         signal.signal(signal.SIGINT, handler)
         return process.pid
 
     def kill_all(self) -> None:
-        """End all nodes, also frozen ones."""
+        """Kill all nodes, including suspended ones."""
         for process in self.running.values():
             process.kill()
             process.join()
 
 
 def write_forever(cluster: Cluster, supervisor: Supervisor) -> None:
-    """Write up to ten times per second, and say when writes begin to fail or to work."""
+    """Write up to ten times per second, and report when writes start failing or recover."""
     counter = ReplCounter()
     # Without an address of its own, the client has no vote.
     client = SyncObj(None, list(cluster.names), cluster.configuration(), [counter])
@@ -290,14 +290,14 @@ def write_forever(cluster: Cluster, supervisor: Supervisor) -> None:
 
 
 def free_addresses(count: int) -> list[str]:
-    """Return addresses for the nodes to talk to each other."""
+    """Return `count` unused loopback addresses for Raft traffic."""
     with contextlib.ExitStack() as stack:
         servers = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
         return [f"127.0.0.1:{server.getsockname()[1]}" for server in servers]
 
 
 def main() -> None:
-    """Run the cluster until Ctrl+C. Its data is deleted then."""
+    """Run the cluster until Ctrl+C, then delete its data."""
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--port", type=int, default=8080, help="the port of the first gateway (default: 8080)")
     parser.add_argument("--nodes", type=int, default=3, choices=range(1, 10), metavar="1-9", help="default: 3")

@@ -1,1 +1,1 @@
-"""The gateway: serves the guide's WebSocket and REST, for a simulated cluster or as the recorder of real ones."""
+"""Gateway server that exposes simulated or real clusters through the Helios WebSocket and REST protocol."""

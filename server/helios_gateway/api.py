@@ -1,4 +1,4 @@
-"""Serves your own Raft node with the protocol of the Helios guide. See docs/how-to/own-node.md."""
+"""Public API for serving your own Raft node over the Helios protocol. See docs/how-to/own-node.md."""
 
 import asyncio
 import os
@@ -23,12 +23,12 @@ __all__ = ["NodeGateway"]
 
 _Data = Mapping[str, Any]
 _MAX_WAITING: Final = 10_000
-"""At most this many published messages wait for the gateway's thread."""
+"""Maximum number of published messages queued for the gateway thread."""
 _EXIT_S: Final = 2.0
 
 
 class _Running(NamedTuple):
-    """The thread of a gateway that is serving, its event loop, and the event that ends it."""
+    """A running gateway's thread, event loop and stop event."""
 
     thread: threading.Thread
     loop: asyncio.AbstractEventLoop
@@ -36,30 +36,30 @@ class _Running(NamedTuple):
 
 
 class NodeGateway:
-    """Serves one node at `/ws/cluster` while its `with` block runs, from a thread of its own.
+    """Context manager that serves a single node at `/ws/cluster` from a background thread.
 
-    Each of the three functions returns the `data` of the message of the same name (guide, "Message Types"), and runs
-    in another thread. If one raises, or takes over 2 s, that is logged, and clients get an `error`. It is not called
-    again before it has returned.
+    Each of the three callbacks runs in a worker thread and returns the `data` of the corresponding message (protocol
+    docs, "Message Types"). If a callback raises or takes over 2 s, the failure is logged and clients receive an `error`
+    message. Calls to the same callback never overlap.
 
     Args:
         status: Called every 5 s while a client is connected, and for each new client.
-        admins: The password of each user who can watch and revoke logins.
-        viewers: The password of each user who can only watch.
-        latency: Called every second while a client is connected. It returns None if nothing was measured. Beyond
-            the guide, it can add percentiles and `peers`, which gives each follower a line in the latency graph.
+        admins: Passwords by username, for users who may monitor the node and revoke logins.
+        viewers: Passwords by username, for read-only users.
+        latency: Called every second while a client is connected. Returns None if nothing was measured. As a protocol
+            extension, it may include percentiles and `peers`, which gives each follower a line in the latency graph.
         uptime: Called every 10 s while a client is connected.
-        host: The address to listen on. Any other than loopback needs `tls` or `behind_proxy`.
-        port: The port; 0 selects a free one.
-        tls: The context with the server's certificate; None serves unencrypted HTTP.
-        allowed_hosts: The names under which clients reach the gateway, besides `host` and loopback.
-        behind_proxy: Whether only a proxy that terminates TLS can reach the gateway.
+        host: The address to listen on. Non-loopback addresses require `tls` or `behind_proxy`.
+        port: The port to listen on, or 0 to pick a free port.
+        tls: The TLS context with the server certificate, or None for plain HTTP.
+        allowed_hosts: Host names that clients may use, in addition to `host` and loopback.
+        behind_proxy: Whether the gateway is only reachable through a TLS-terminating proxy.
 
     Attributes:
-        url: The address for clients, such as `http://127.0.0.1:8080`; "" before the block is entered.
+        url: The URL for clients, such as `http://127.0.0.1:8080`. Empty until the `with` block is entered.
 
     Raises:
-        ValueError: An option is invalid, or the address would be unsafe or useless.
+        ValueError: An option is invalid, or the gateway would be insecure or unreachable at this address.
     """
 
     def __init__(
@@ -101,20 +101,20 @@ class NodeGateway:
         self.url = ""
 
     def __enter__(self) -> Self:
-        """Open the port. Raises `OSError` if that fails, and `ValueError` if a function returns a wrong key."""
+        """Start serving. Raises `OSError` if binding fails, or `ValueError` if a callback returns invalid keys."""
         self._pid = os.getpid()
         started = Future[None]()
         threading.Thread(target=asyncio.run, args=(self._serve(started),), name="helios-gateway", daemon=True).start()
         try:
             started.result()
-        except BaseException:  # after Ctrl+C, nothing else would end the thread
+        except BaseException:  # after Ctrl+C, nothing else would stop the thread
             started.cancel()
             self.__exit__()
             raise
         return self
 
     def __exit__(self, *_error: object) -> None:
-        """Send what was published, and close all sockets and the port within two seconds."""
+        """Flush published messages, then close all sockets and the port within two seconds."""
         if os.getpid() != self._pid:
             return  # the thread and the port belong to the parent
 
@@ -126,17 +126,17 @@ class NodeGateway:
             running.thread.join(_EXIT_S)
 
     def publish(self, message_type: str, data: _Data, /) -> None:
-        """Send a message to the subscribed clients. It can be called from any thread, and never waits.
+        """Send a message to subscribed clients. Thread-safe and non-blocking.
 
-        Numbers of any type are converted, and long texts are shortened. What cannot be sent is logged once and skipped.
-        Metrics are also kept for later clients, even before the `with` block.
+        Any numeric type is accepted, and long strings are truncated. Invalid values are logged once and skipped.
+        Metrics are also cached for clients that connect later, even if published before the `with` block.
 
         Args:
             message_type: A publishable type, such as "state_change". docs/how-to/own-node.md lists them.
-            data: The message's `data`, with the keys of the guide. None deletes a metric, as NaN does a gauge.
+            data: The message's `data`, with the keys in the protocol docs. None deletes a metric; NaN deletes a gauge.
 
         Raises:
-            ValueError: The type or a key is wrong. Nothing is sent.
+            ValueError: The message type or a key is invalid. Nothing is sent.
         """
         if message_type not in PUBLISHABLE_TYPES:
             raise ValueError(f"cannot publish {message_type!r}: the types are {', '.join(PUBLISHABLE_TYPES)}")

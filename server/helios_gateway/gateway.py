@@ -1,4 +1,4 @@
-"""The gateway: its HTTP application, its ports, and the tasks that run it."""
+"""Gateway server: the aiohttp application, its listening ports and its background tasks."""
 
 import asyncio
 import logging
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
 _RETRY_AFTER_STOP_S: Final = 5.0
-"""After a restart, the gateway is usually back by then."""
+"""Retry-After delay sent during shutdown. A restart usually completes within this time."""
 _UNCOMPRESSED: Final = ("", "identity")
 _ERROR_TEXTS: Final = {
     400: "Invalid request",
@@ -67,7 +67,7 @@ _log = logging.getLogger(__name__)
 def _admission(access: AccessPolicy, health: GatewayHealth) -> Middleware:
     @web.middleware
     async def admit(request: web.Request, handler: Handler) -> web.StreamResponse:
-        # WORKAROUND(aiohttp 3.14): from Python 3.12 on, it answers all pipelined requests of one client before it
+        # WORKAROUND(aiohttp 3.14): on Python 3.12+, aiohttp answers all pipelined requests of one client before it
         # serves another. Remove this pause when it yields between requests.
         await asyncio.sleep(0)
         rejection = access.reject_proxy(request)
@@ -88,7 +88,7 @@ def _counting(access: AccessPolicy, client_limits: ClientLimits) -> Middleware:
     @web.middleware
     async def count(request: web.Request, handler: Handler) -> web.StreamResponse:
         response = await handler(request)
-        # Wrong passwords are counted with the logins.
+        # Wrong passwords are counted in the login metrics instead.
         if response.status in _COUNTED_ERRORS and not (response.status == 401 and request.path.endswith(LOGIN_PATHS)):
             reason, why = _COUNTED_ERRORS[response.status]
             client_limits.rejections.count_rejection(reason, access.address(request), why)
@@ -99,7 +99,7 @@ def _counting(access: AccessPolicy, client_limits: ClientLimits) -> Middleware:
 
 @web.middleware
 async def _login_errors_in_json(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Turn the text of a failed login into `{"error": text}`: the guide's clients parse the response unchecked."""
+    """Convert login errors to `{"error": text}`, since the clients in the protocol docs always parse JSON."""
     response = await handler(request)
     if isinstance(response, web.Response) and response.status >= 400 and request.path.endswith(LOGIN_PATHS):
         response.body = encode(ServerError((response.text or "").strip())) + b"\n"
@@ -109,7 +109,7 @@ async def _login_errors_in_json(request: web.Request, handler: Handler) -> web.S
 
 @web.middleware
 async def _errors(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Turn an `HTTPException` into a plain-text response, with the text in `_ERROR_TEXTS` or else its `reason`."""
+    """Convert an `HTTPException` to a plain-text response, using `_ERROR_TEXTS` or falling back to its `reason`."""
     try:
         if any(coding.lower() not in _UNCOMPRESSED for coding in request.headers.getall(hdrs.CONTENT_ENCODING, ())):
             raise web.HTTPUnsupportedMediaType
@@ -135,7 +135,7 @@ async def _set_server_header(_request: web.Request, response: web.StreamResponse
 async def _skip_chunks(request: web.Request, response: web.StreamResponse) -> None:
     """Close the connection after a response if the rest of a chunked body has not been read.
 
-    aiohttp would parse that rest, and many tiny chunks would block the event loop for all other clients.
+    aiohttp would parse the remainder, and many tiny chunks would block the event loop for all other clients.
     """
     if hdrs.TRANSFER_ENCODING in request.headers and not request.content.is_eof():
         response.headers[hdrs.CONNECTION] = "close"
@@ -146,18 +146,18 @@ async def _skip_chunks(request: web.Request, response: web.StreamResponse) -> No
 
 @dataclass(frozen=True, slots=True)
 class GatewayOptions:
-    """Options of a gateway.
+    """Gateway configuration.
 
     Attributes:
         accounts: The users who can log in.
         host: The address to listen on.
         port: The port number; 0 selects a free port.
-        node: The node whose data the port serves; "" for the main node of the cluster. None opens one port per node of
+        node: The node whose data the port serves, or "" for the cluster's main node. None opens one port per node of
             a simulated cluster, with consecutive numbers from `port`.
-        rules: The access rules at the start. `Gateway.access` has the current rules.
-        limits: The periods of messages, and the limits on clients.
-        lifetimes: How long tokens and signing keys are valid.
-        tls: The server's context; None serves unencrypted HTTP.
+        rules: The initial access rules. `Gateway.access` has the current rules.
+        limits: Message intervals and client limits.
+        lifetimes: Token and signing key lifetimes.
+        tls: The TLS context, or None for plain HTTP.
         now_ns: Returns the wall-clock time.
     """
 
@@ -173,7 +173,7 @@ class GatewayOptions:
 
 
 class SourceError(Exception):
-    """A configured cluster cannot be served. The text is a message for the user."""
+    """Raised when a configured cluster cannot be served. The message is user-facing."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -182,8 +182,8 @@ class Workload:
 
     Attributes:
         clusters: The clusters by name. The first is the default cluster.
-        health: Replaces the gateway's own checks; None keeps them.
-        tasks: Run while the gateway serves. If a task ends, the service stops.
+        health: Custom health checks, or None for the defaults.
+        tasks: Background tasks to run while serving. If any task exits, the service stops.
         on_reload: Called on SIGHUP.
     """
 
@@ -194,12 +194,12 @@ class Workload:
 
 
 class Gateway:
-    """Serves clusters while the context manager `serving` is active.
+    """HTTP and WebSocket server for one or more clusters. Use the `serving` context manager to run it.
 
     Args:
-        clusters: At least one cluster, by name. Each is served below `/clusters/NAME`, unless its name is "".
+        clusters: At least one cluster, by name. Each is served under `/clusters/NAME`, unless its name is "".
         options: The address, the accounts and the limits.
-        health: The checks for `/readyz`; None for the default checks.
+        health: The checks for `/readyz`, or None for the default checks.
 
     Attributes:
         cluster: The first cluster, which is also served without a prefix.
@@ -251,7 +251,7 @@ class Gateway:
 
     @asynccontextmanager
     async def serving(self) -> AsyncIterator[None]:
-        """Open the ports and run the cluster. At the end, everything is closed within a second.
+        """Open the ports and run the clusters. On exit, everything is closed within a second.
 
         Raises `PortError` if a port cannot be opened.
         """
@@ -281,9 +281,9 @@ class Gateway:
         return {first: ""} | {name: f"{CLUSTER_PREFIX}/{quote(name, safe='')}" for name in others}
 
     async def drain(self, within_s: float) -> None:
-        """Reject new clients, and ask all others to disconnect.
+        """Reject new clients and ask connected clients to disconnect.
 
-        Connections that are left after `within_s` seconds are closed.
+        Connections still open after `within_s` seconds are closed.
         """
         self.health.is_draining = True
         for hub in self._hubs.values():
@@ -300,7 +300,7 @@ class Gateway:
             await self._port_of_member(node).open()
 
     def _port_of_member(self, node: str) -> Port:
-        """Return the port of a node. node3 has the third port, whether or not the nodes before it exist."""
+        """Return a node's port. node3 always gets the third port, even if node1 or node2 does not exist."""
         first = self._options.port
         return self._port(node, first + int(node.removeprefix("node")) - 1 if first else 0)
 
@@ -312,7 +312,7 @@ class Gateway:
         return self.ports[node]
 
     def _create_app(self, node: str) -> web.Application:
-        """Create the HTTP application of one port. `node` is for requests without `?node=`; "" for the main node."""
+        """Create the HTTP application for one port. `node` is the default for `?node=`, or "" for the main node."""
         access = self.access
         limits = self._options.limits
         app = web.Application(
@@ -340,15 +340,15 @@ class Gateway:
         for name in filter(None, self._hubs):
             part = web.UrlDispatcher()
             add_routes(part, self._hubs[name])
-            # WORKAROUND(aiohttp 3.14): it compares decoded paths, except for these characters, but `add_subapp` encodes
-            # the whole prefix. Remove this when `add_subapp` works with any name.
+            # WORKAROUND(aiohttp 3.14): aiohttp matches decoded paths, except for these characters, but `add_subapp`
+            # encodes the whole prefix. Remove this when `add_subapp` works with any name.
             prefix = f"{CLUSTER_PREFIX}/{name.replace('%', '%25').replace('/', '%2F')}"
             for resource in part.resources():
                 resource.add_prefix(prefix)
                 app.router.register_resource(resource)
         add_health_routes(app.router, self.health, access, self.metrics, self._gauges)
         if self.cluster.is_simulated:
-            from helios_gateway.http.faults import add_fault_route  # noqa: PLC0415 - it loads the simulation
+            from helios_gateway.http.faults import add_fault_route  # noqa: PLC0415 - imports the simulation
 
             add_fault_route(app.router, cast("SimulatedCluster", self.cluster), access, limits.body_s)
         app.on_response_prepare.append(access.add_cors_headers)
@@ -361,7 +361,7 @@ class Gateway:
             self._members_changed.set()
 
     async def _follow_members(self) -> None:
-        """Keep one port open per running node, as if each node had a gateway of its own."""
+        """Keep one port open per running node, as if each node had its own gateway."""
         while True:
             await self._members_changed.wait()
             self._members_changed.clear()

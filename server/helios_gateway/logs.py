@@ -1,4 +1,4 @@
-"""Logging. Query strings, headers and bodies of requests are never logged, because they contain secrets."""
+"""Gateway logging setup. Query strings, headers and request bodies contain secrets and are never logged."""
 
 import json
 import logging
@@ -10,9 +10,9 @@ from aiohttp.abc import AbstractAccessLogger
 from aiohttp.http_exceptions import HttpProcessingError
 
 REQUEST_LOG: Final = logging.getLogger("helios_gateway.requests")
-"""aiohttp uses this logger for failed requests."""
+"""Logger that aiohttp uses for failed requests."""
 EXTRA_FIELDS: Final = "facts"
-"""This attribute of a record has a dict of the values in its message. JSON lines have them as separate fields."""
+"""Name of the log record attribute that holds a dict of structured values, emitted as separate fields in JSON logs."""
 
 
 def configure(level: str, form: str) -> None:
@@ -40,7 +40,7 @@ def reset() -> None:
 
 
 class TextLines(logging.Formatter):
-    """Formats a log record as `helios-gateway: LEVEL: message`, with control characters escaped.
+    """Log formatter that produces `helios-gateway: LEVEL: message`, with control characters escaped.
 
     A traceback follows if the record has exception information.
     """
@@ -54,10 +54,10 @@ class TextLines(logging.Formatter):
 
 
 class JsonLines(logging.Formatter):
-    """One object per line: `at` (RFC 3339, UTC), `level`, `logger`, `message`, and the fields of `EXTRA_FIELDS`."""
+    """JSON Lines log formatter. Emits `at` (RFC 3339, UTC), `level`, `logger`, `message` and any `EXTRA_FIELDS`."""
 
     def format(self, record: logging.LogRecord) -> str:
-        """Return the JSON object."""
+        """Format a record as a single-line JSON object."""
         seconds = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(record.created))
         line: dict[str, Any] = {
             "at": f"{seconds}.{int(record.msecs):03d}Z",
@@ -71,7 +71,7 @@ class JsonLines(logging.Formatter):
 
 
 class AccessLog(AbstractAccessLogger):
-    """Logs the client address, method, path, status and duration of each HTTP request, at level INFO.
+    """Access logger that records each request's client address, method, path, status and duration at INFO level.
 
     Pass the class to aiohttp as `access_log_class`. The query string is not logged.
     """
@@ -91,9 +91,9 @@ class AccessLog(AbstractAccessLogger):
 
 
 def _is_gateway_error(record: logging.LogRecord) -> bool:
-    """Return whether the gateway failed. If not, the client sent something that is not HTTP, such as a TLS hello.
+    """Return whether a log record reports a gateway failure rather than invalid HTTP, such as a TLS hello.
 
-    For both, aiohttp logs an error with a traceback. In the second case, that quotes the request line, with the token.
+    aiohttp logs both as errors with a traceback. For invalid HTTP, that would leak the token in the request line.
     """
     error = record.exc_info[1] if record.exc_info else None
     if not isinstance(error, HttpProcessingError | web.RequestPayloadError):

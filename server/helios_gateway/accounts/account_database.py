@@ -1,4 +1,4 @@
-"""Accounts in an SQLite file: `helios-gateway user` changes it, and running gateways read it."""
+"""SQLite account storage, modified by `helios-gateway user` and read by running gateways."""
 
 import asyncio
 import contextlib
@@ -28,11 +28,11 @@ from helios_system.compat import IS_WINDOWS, sqlite_uri
 from helios_system.root_safety import check_opened, give_to_owner_of, is_trusted, resolve_output
 
 _APPLICATION_ID: Final = 0x48_4C_41_43
-"""This distinguishes the file from other SQLite files."""
+"""SQLite `application_id` that identifies an account file."""
 _VERSION: Final = 1
 _BUSY_S: Final = 5.0
 _PERMISSION_ERRORS: Final = frozenset({sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY})
-"""SQLite reports these errors if the file or its folder belongs to another user."""
+"""SQLite error codes reported when the file or its directory belongs to another user."""
 _SCHEMA: Final = """
 CREATE TABLE account (
     username    TEXT PRIMARY KEY,
@@ -49,25 +49,25 @@ CREATE TABLE IF NOT EXISTS login (
     PRIMARY KEY (username, address)
 )
 """
-"""The rowid grows with each login, because INSERT OR REPLACE creates a new row."""
+"""Schema of the login history. Row IDs follow login order, because INSERT OR REPLACE creates a new row."""
 MAX_ADDRESSES: Final = 100
-"""The limit is per user. With a limit for all users together, one user could displace the addresses of the others."""
+"""Maximum number of login addresses stored per user. A global limit would let one user evict everyone else's."""
 _log = logging.getLogger(__name__)
 _SELECT: Final = "SELECT username, role, hash, is_disabled, revision FROM account"
 _MAX_HASHING_THREADS: Final = 2
 
 
 class AccountFileError(Exception):
-    """The accounts cannot be read or changed. The text is a message for the user, and names the file."""
+    """Raised when the account file cannot be read or modified. The message is user-facing and includes the path."""
 
 
 @dataclass(frozen=True, slots=True)
 class StoredAccount:
-    """An account as it is stored.
+    """An account record in the database.
 
     Attributes:
-        account: The name, the role and the revision.
-        hash: The password's hash, from `Passwords.hash`.
+        account: The username, role and revision.
+        hash: The password hash, from `Passwords.hash`.
         is_disabled: Whether logins are refused.
     """
 
@@ -77,7 +77,7 @@ class StoredAccount:
 
 
 def default_path() -> Path:
-    """Return the path of the account file if none is configured."""
+    """Return the default path of the account file."""
     try:
         folder = platformdirs.user_data_dir("helios-gateway", appauthor=False)
     except RuntimeError:
@@ -87,13 +87,14 @@ def default_path() -> Path:
 
 
 def may_exist(path: Path) -> bool:
-    """Return False only if the path is missing. If it is inaccessible, opening it then reports why.
+    """Return whether the path may exist, treating an inaccessible path as existing.
 
-    `Path.exists` returns False for both since Python 3.14.
+    This lets a later attempt to open the file report the real error. Since Python 3.14, `Path.exists` returns False for
+    both missing and inaccessible paths.
     """
     try:
         path.stat()
-    except (FileNotFoundError, NotADirectoryError, ValueError):  # ValueError: with a null character
+    except (FileNotFoundError, NotADirectoryError, ValueError):  # ValueError: the path contains a null character
         return False
     except OSError:
         return True
@@ -101,9 +102,9 @@ def may_exist(path: Path) -> bool:
 
 
 class AccountDatabase:
-    """Reads and writes the SQLite account file at `path`, which is opened at the first use. Calls block.
+    """Blocking, thread-safe access to the SQLite account file at `path`.
 
-    Thread-safe. All methods can raise `AccountFileError`; call `close` at the end.
+    The file is opened lazily. All methods may raise `AccountFileError`. Call `close` when done.
     """
 
     def __init__(self, path: Path) -> None:
@@ -114,7 +115,7 @@ class AccountDatabase:
         self._version_seen: int | None = None
 
     def exists(self) -> bool:
-        """Return False if the file is missing. An inaccessible path counts as existing."""
+        """Return whether the file exists. An inaccessible path counts as existing."""
         return may_exist(self.path)
 
     def list_accounts(self) -> list[StoredAccount]:
@@ -123,7 +124,7 @@ class AccountDatabase:
             return [_stored_account(row) for row in connection.execute(f"{_SELECT} ORDER BY username")]
 
     def find(self, username: str) -> StoredAccount | None:
-        """Return the account, even if it is disabled; None if there is no such user."""
+        """Return the account, even if it is disabled, or None if there is no such user."""
         with self._locked_connection() as connection:
             row = connection.execute(f"{_SELECT} WHERE username = ?", (username,)).fetchone()
         return None if row is None else _stored_account(row)
@@ -142,12 +143,12 @@ class AccountDatabase:
             return accounts
 
     def add(self, username: str, password_hash: str, role: AccountRole) -> None:
-        """Add an account. The first account creates the file.
+        """Add an account, creating the file if necessary.
 
         Args:
             username: A name that has passed `check_username`.
             password_hash: The result of `Passwords.hash`.
-            role: What the user is allowed to do.
+            role: The role that determines the user's permissions.
 
         Raises:
             AccountFileError: The name is taken, or the file cannot be written.
@@ -162,7 +163,7 @@ class AccountDatabase:
                 raise AccountFileError(f"{self.path} already has an account {username}") from None
 
     def set_hash(self, username: str, password_hash: str) -> None:
-        """Change the password to a result of `Passwords.hash`. Running gateways end the user's sessions.
+        """Set a new password hash from `Passwords.hash`. Running gateways revoke the user's sessions.
 
         Raises:
             AccountFileError: There is no such account, or the file cannot be written.
@@ -170,7 +171,7 @@ class AccountDatabase:
         self._change("hash = ?", username, password_hash)
 
     def set_role(self, username: str, role: AccountRole) -> None:
-        """Change the role. Running gateways end the user's sessions.
+        """Change the role. Running gateways revoke the user's sessions.
 
         Raises:
             AccountFileError: There is no such account, or the file cannot be written.
@@ -178,7 +179,7 @@ class AccountDatabase:
         self._change("role = ?", username, role.value)
 
     def set_disabled(self, username: str, *, is_disabled: bool) -> None:
-        """Disable or enable the account. In both cases, running gateways end the user's sessions.
+        """Disable or enable the account. In both cases, running gateways revoke the user's sessions.
 
         Raises:
             AccountFileError: There is no such account, or the file cannot be written.
@@ -186,23 +187,23 @@ class AccountDatabase:
         self._change("is_disabled = ?", username, int(is_disabled))
 
     def replace_hash(self, username: str, old: str, new: str) -> None:
-        """Store a new hash of the same password, without ending the user's sessions.
+        """Store a new hash of the same password, without revoking the user's sessions.
 
         Args:
             username: The account to update.
-            old: The hash that the password was checked against. If it was changed meanwhile, nothing happens.
+            old: The hash that the password was checked against. The update is skipped if it has since changed.
             new: The hash with the current parameters.
         """
         with self._locked_connection() as connection:
             connection.execute("UPDATE account SET hash = ? WHERE username = ? AND hash = ?", (new, username, old))
 
     def logins(self) -> list[tuple[str, str]]:
-        """Return username and address of earlier logins, oldest first."""
+        """Return the saved logins as (username, address) pairs, oldest first."""
         with self._locked_connection() as connection:
             return connection.execute("SELECT username, address FROM login ORDER BY rowid").fetchall()
 
     def save_login(self, username: str, address: str) -> None:
-        """Store that a user has logged in from `address`, a client's IP address as returned by `rate_key`.
+        """Record a user's login from `address`, a client IP address as returned by `rate_key`.
 
         The last `MAX_ADDRESSES` addresses of each user are kept. Blocks, and raises `AccountFileError` on failure.
         """
@@ -242,7 +243,7 @@ class AccountDatabase:
             except OSError as error:
                 raise AccountFileError(f"cannot open {self.path}: {error.strerror}") from None
             except sqlite3.Error as error:
-                # Errors that this module raises have no code. The lowest byte of a code is the category.
+                # Errors raised by this module have no code. The low byte is SQLite's primary result code.
                 is_denied = getattr(error, "sqlite_errorcode", 0) & 0xFF in _PERMISSION_ERRORS
                 hint = ": the file and its folder must belong to the user who runs this" if is_denied else ""
                 raise AccountFileError(f"cannot use {self.path} as an account file: {error}{hint}") from None
@@ -270,7 +271,7 @@ class AccountDatabase:
         try:
             path = resolve_output(self.path)
             path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-            # SQLite gives the same permissions to the files that it creates beside this one.
+            # SQLite applies the same permissions to its auxiliary files.
             with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600), "rb") as file:
                 give_to_owner_of(path.parent, file.fileno())  # root adds accounts for the user that runs the gateway
         except FileExistsError:
@@ -279,11 +280,12 @@ class AccountDatabase:
             raise AccountFileError(f"cannot create {self.path}: {error.strerror}") from None
 
     def _keep_private(self) -> None:
-        # In another user's folder, any of these files can become a link. That user's gateway repairs them.
+        # In another user's directory, any of these files could be swapped for a link. Leave it to that user's gateway
+        # to fix the permissions.
         if IS_WINDOWS or not is_trusted(self.path):
             return
-        # The -wal and -shm files contain the latest changes. They have the permissions that this file had at their
-        # creation.
+        # The -wal and -shm files contain recent changes, and keep the permissions that the main file had when they were
+        # created.
         was_readable = False
         for path in (self.path, *(self.path.with_name(self.path.name + end) for end in ("-wal", "-shm"))):
             with contextlib.suppress(FileNotFoundError):
@@ -326,7 +328,7 @@ def _prepare(connection: sqlite3.Connection) -> None:
         _enable_wal(connection)
         connection.execute("BEGIN IMMEDIATE")
         with connection:
-            # Another process may have created it in the meantime.
+            # Another process may have created the schema in the meantime.
             if number("schema_version") == 0:
                 connection.execute(_SCHEMA)
                 connection.execute(f"PRAGMA application_id = {_APPLICATION_ID}")
@@ -353,11 +355,13 @@ def _enable_wal(connection: sqlite3.Connection) -> None:
 
 
 class AccountFile:
-    """Accounts in a file that `helios-gateway user` changes; `reload` loads the changes. Call `close` at the end.
+    """`Accounts` implementation backed by an SQLite file.
+
+    Call `reload` to pick up changes made by `helios-gateway user`, and `close` when done.
 
     Args:
         path: The SQLite file. The constructor does not open it: call `load`.
-        passwords: Hashes and verifies the passwords; None for the default parameters.
+        passwords: The password hasher, or None to use the default parameters.
     """
 
     def __init__(self, path: Path, passwords: Passwords | None = None) -> None:
@@ -379,11 +383,11 @@ class AccountFile:
         return self._database.exists()
 
     def load(self) -> None:
-        """Load the file for the first time. Blocks, and raises `AccountFileError`."""
+        """Load the accounts initially. Blocks, and raises `AccountFileError` on failure."""
         self._update(self._database.read_if_changed())
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
-        """Check a password in a thread. At most two are checked at the same time.
+        """Verify a password in a worker thread. At most two verifications run concurrently.
 
         Returns:
             The account if the password is correct and the account enabled, otherwise the reason for the failure.
@@ -403,11 +407,11 @@ class AccountFile:
         return result
 
     def find(self, username: str) -> Account | None:
-        """Return the account as of the last `reload`; None if it is unknown or disabled."""
+        """Return the account as of the last `reload`, or None if it is unknown or disabled."""
         return self._enabled.get(username)
 
     async def reload(self) -> None:
-        """Load changes. If the file cannot be read, the accounts stay as they are, and the error is logged once."""
+        """Reload the accounts. If the file is unreadable, keep the cached accounts and log the error once."""
         async with self._reload_lock:
             try:
                 self._update(await asyncio.to_thread(self._database.read_if_changed))
@@ -417,7 +421,7 @@ class AccountFile:
                 self._last_error = ""
 
     def logins(self) -> list[tuple[str, str]]:
-        """Return (username, address) of earlier logins, oldest first; [] for a missing or unreadable file."""
+        """Return the saved (username, address) pairs, oldest first, or [] if the file is missing or unreadable."""
         if not self.exists():
             return []
         try:
@@ -427,14 +431,14 @@ class AccountFile:
             return []
 
     async def save_login(self, username: str, address: str) -> None:
-        """Store, in a thread, that a user has logged in from `address` (a `rate_key`). Errors are only logged."""
+        """Record a user's login from `address` (a `rate_key`) in a worker thread. Errors are logged, not raised."""
         try:
             await asyncio.to_thread(self._database.save_login, username, address)
         except AccountFileError as error:
             _log.warning("%s: the address of a login was not saved", error)
 
     def close(self) -> None:
-        """Close the file, and stop the threads."""
+        """Close the file and shut down the hashing threads."""
         self._hashers.shutdown(wait=True, cancel_futures=True)
         self._database.close()
 
@@ -455,7 +459,7 @@ class AccountFile:
         if stored.is_disabled:
             return LoginFailure.DISABLED
         if self._passwords.is_outdated(stored.hash):
-            # The login is valid without this, and the next one tries it again.
+            # Rehashing is best-effort: the login is valid regardless, and the next login retries.
             with contextlib.suppress(AccountFileError):
                 self._database.replace_hash(username, stored.hash, self._passwords.hash(password))
         return stored.account
@@ -467,11 +471,11 @@ class AccountFile:
 
 
 class DemoOrStoredAccounts:
-    """Implements `Accounts` with the demo accounts until the account file exists, and then with the file for good.
+    """`Accounts` implementation that uses the demo accounts until an account file appears, then switches permanently.
 
     Args:
         file: The stored accounts. The caller closes the file.
-        is_demo_allowed: False never uses the demo accounts, whose passwords are public.
+        is_demo_allowed: Whether the demo accounts may be used. Their passwords are public.
     """
 
     def __init__(self, file: AccountFile, *, is_demo_allowed: bool = True) -> None:
@@ -488,25 +492,25 @@ class DemoOrStoredAccounts:
         return await (DEMO_ACCOUNTS if self.is_demo() else self._file).verify(username, password)
 
     def find(self, username: str) -> Account | None:
-        """Return the account as of the last `reload`; None if it is unknown or disabled."""
+        """Return the account as of the last `reload`, or None if it is unknown or disabled."""
         return (DEMO_ACCOUNTS if self._is_demo else self._file).find(username)
 
     async def reload(self) -> None:
-        """Check whether the file exists now, and load its changes."""
+        """Reload the account file if it exists, switching over from the demo accounts if necessary."""
         if not self.is_demo():
             await self._file.reload()
 
     def logins(self) -> list[tuple[str, str]]:
-        """Return (username, client address) of each saved login, oldest first; empty if the file is unreadable.
+        """Return the saved logins as (username, address) pairs, oldest first, or [] if the file is unreadable.
 
         This blocks while it reads the file. Logins with demo accounts are not saved.
         """
         return self._file.logins()
 
     async def save_login(self, username: str, address: str) -> None:
-        """Store that a user has logged in from `address`, a client's IP address as returned by `rate_key`.
+        """Record a user's login from `address`, a client IP address as returned by `rate_key`.
 
-        Does nothing while the demo accounts are in use. Errors are only logged.
+        Does nothing while the demo accounts are in use. Errors are logged, not raised.
         """
         if not self.is_demo():
             await self._file.save_login(username, address)

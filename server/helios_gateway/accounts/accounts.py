@@ -1,4 +1,4 @@
-"""Accounts: the interface that the gateway needs, passwords hashed with argon2id (RFC 9106), and fixed accounts."""
+"""Account store interface, argon2id password hashing (RFC 9106) and in-memory accounts."""
 
 import base64
 import enum
@@ -21,7 +21,7 @@ MAX_USERNAME_LENGTH: Final = 64
 def check_username(username: str) -> None:
     """Raise `ValueError` if a username is invalid.
 
-    A valid name has 1 to 64 printable characters in Unicode NFC, contains no spaces, and does not begin with "-".
+    A valid name has 1 to 64 printable characters in Unicode NFC, contains no spaces, and does not start with "-".
     """
     if not 1 <= len(username) <= MAX_USERNAME_LENGTH:
         raise ValueError(f"a username must have 1 to {MAX_USERNAME_LENGTH} characters, not {len(username)}")
@@ -39,12 +39,12 @@ def is_valid_password(password: str) -> bool:
 
 
 class Passwords:
-    """Hashes and verifies passwords with argon2id, using the parameters that OWASP recommends.
+    """Password hasher that uses argon2id with the parameters recommended by OWASP.
 
     Each call takes about 20 MB and 50 ms, so never call it in the event loop.
 
     Args:
-        hasher: A hasher with other parameters; None for the recommended parameters.
+        hasher: A hasher with custom parameters, or None to use the recommended ones.
     """
 
     def __init__(self, hasher: PasswordHasher | None = None) -> None:
@@ -60,8 +60,8 @@ class Passwords:
 
         Args:
             password: The password in plain text.
-            hashed: A result of `hash`, or None for an unknown user. None returns False, but takes the same time, so
-                that the delay does not reveal which users exist.
+            hashed: A result of `hash`, or None for an unknown user. In that case, a dummy hash is checked and False is
+                returned, so that timing does not reveal which users exist.
         """
         if is_too_long(password):
             return False
@@ -71,11 +71,11 @@ class Passwords:
             return False
 
     def is_outdated(self, hashed: str) -> bool:
-        """Return whether a stored hash has other argon2 parameters than `hash` uses now, and should be replaced."""
+        """Return whether a stored hash uses outdated argon2 parameters and needs rehashing."""
         return self._hasher.check_needs_rehash(hashed)
 
     def _create_dummy_hash(self) -> str:
-        # Random bytes instead of a hash: finding a password for them is as unlikely as guessing one.
+        # Use random bytes as the digest: finding a matching password is as unlikely as guessing a real one.
         hasher = self._hasher
         salt, tag = (
             base64.b64encode(secrets.token_bytes(size)).decode().rstrip("=")
@@ -86,7 +86,7 @@ class Passwords:
 
 
 def is_too_long(password: str) -> bool:
-    """Return whether the password is too long for any account, so that it need not be hashed."""
+    """Return whether the password exceeds the maximum length and can be rejected without hashing."""
     return len(password) > MAX_PASSWORD_BYTES or len(_bytes(password)) > MAX_PASSWORD_BYTES
 
 
@@ -95,9 +95,9 @@ def _bytes(password: str) -> bytes:
 
 
 class AccountRole(enum.StrEnum):
-    """The roles of the Go gateway.
+    """User roles, as defined by the Go gateway.
 
-    `admin` is allowed everything; the others can log in, and watch if that is configured.
+    `admin` has full access. The other roles can log in, and can monitor the cluster if the configuration allows it.
     """
 
     ADMIN = "admin"
@@ -111,7 +111,7 @@ class Account:
 
     Attributes:
         username: The login name.
-        role: What the user is allowed to do.
+        role: The role that determines the user's permissions.
         revision: Incremented when the password or the role changes, or the account is disabled or enabled. Sessions of
             an older revision are revoked.
     """
@@ -122,20 +122,20 @@ class Account:
 
 
 class LoginFailure(enum.Enum):
-    """Why a login failed. Clients can only distinguish BUSY from the others."""
+    """Reason for a failed login. Clients can only distinguish BUSY from the other reasons."""
 
     WRONG = enum.auto()
     """The user is unknown, or the password is wrong."""
     DISABLED = enum.auto()
     BUSY = enum.auto()
-    """The accounts cannot be read at the moment."""
+    """The account store is temporarily unavailable."""
 
 
 class Accounts(Protocol):
-    """A store of user accounts, which verifies passwords and can remember the addresses of earlier logins."""
+    """Interface for account stores, which verify passwords and may keep a history of login addresses."""
 
     async def verify(self, username: str, password: str) -> Account | LoginFailure:
-        """Check a password, and return the account or the reason for the failure. An unknown user takes as long."""
+        """Verify a password and return the account or the failure reason. Takes equally long for unknown users."""
 
     def find(self, username: str) -> Account | None:
         """Return the account as of the last `reload`, or None if it is deleted or disabled. Never blocks."""
@@ -144,17 +144,17 @@ class Accounts(Protocol):
         """Load changes made by other processes. Never raises."""
 
     def logins(self) -> Iterable[tuple[str, str]]:
-        """Return username and address of earlier logins, oldest first. Blocks, and never raises."""
+        """Return the saved logins as (username, address) pairs, oldest first. Blocks, and never raises."""
 
     async def save_login(self, username: str, address: str) -> None:
-        """Store that a user has logged in from `address`, a client's IP address as returned by `rate_key`.
+        """Record a user's login from `address`, a client IP address as returned by `rate_key`.
 
         Does nothing for accounts that exist only in memory. Never raises.
         """
 
 
 class FixedAccounts:
-    """Implements `Accounts` with accounts in memory that never change.
+    """Immutable in-memory implementation of `Accounts`.
 
     Args:
         passwords: The plain-text password of each account.
@@ -172,18 +172,18 @@ class FixedAccounts:
         return self._accounts[username] if is_correct else LoginFailure.WRONG
 
     def find(self, username: str) -> Account | None:
-        """Return the account, or None."""
+        """Return the account, or None if there is no such user."""
         return self._accounts.get(username)
 
     async def reload(self) -> None:
-        """Do nothing."""
+        """Do nothing, since fixed accounts never change."""
 
     def logins(self) -> Iterable[tuple[str, str]]:
-        """Return nothing, because logins are not saved."""
+        """Return an empty tuple, since logins are not saved."""
         return ()
 
     async def save_login(self, username: str, address: str) -> None:
-        """Do nothing: accounts in memory do not store the addresses of logins."""
+        """Do nothing, since in-memory accounts have no login history."""
 
     def _digest(self, password: str) -> bytes:
         # A keyed hash has a fixed length for a constant-time comparison, and cannot be looked up in a table.
@@ -193,4 +193,4 @@ class FixedAccounts:
 DEMO_ACCOUNTS: Final = FixedAccounts(
     {Account("admin", AccountRole.ADMIN): "admin123", Account("viewer", AccountRole.READONLY): "viewer123"}
 )
-"""The passwords are public, so these accounts must only be used on a loopback address."""
+"""Built-in demo accounts. Their passwords are public, so only use them on a loopback address."""

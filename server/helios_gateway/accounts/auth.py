@@ -25,26 +25,26 @@ from helios_protocol.endpoints import LoginResponse
 from helios_system.setting_info import PositiveInt, setting_info
 
 MAX_CLOCK_SKEW_S: Final = 5.0
-"""The clock can be set back this far after a token was issued. Its expiry is not extended."""
+"""Tolerance for the clock moving backwards after a token is issued. Does not extend the token's expiry."""
 MAX_SESSIONS: Final = 10_000
 _ALGORITHM: Final = "HS256"
 _NAME: Final = "helios-gateway"
 _MAX_TOKEN_LENGTH: Final = 2048
 _KEEP_EXPIRED_S: Final = 60.0
-"""Expired sessions are remembered for this long, so that open sockets can report that the token has expired."""
+"""Retention period for expired sessions, so that open sockets can report that the token has expired."""
 _log = logging.getLogger(__name__)
 RevocationListener = Callable[[Collection[str]], None]
-"""Called with the `sid`s of revoked sessions."""
+"""Callback that receives the IDs (`sid`) of revoked sessions."""
 
 
 @dataclass(frozen=True, slots=True)
 class SigningKey:
-    """A key for HS256.
+    """An HS256 signing key.
 
     Attributes:
-        kid: Identifies the key in the header of a token (RFC 7515 §4.1.4).
+        kid: The key ID used in token headers (RFC 7515 §4.1.4).
         secret: The HMAC key.
-        created_at_s: When the key was created, in seconds since the epoch.
+        created_at_s: The creation time, in seconds since the epoch.
     """
 
     kid: str
@@ -53,12 +53,12 @@ class SigningKey:
 
 
 class SigningKeys:
-    """Creates a new signing key when the current one expires. Old keys still verify their tokens.
+    """Rotating set of signing keys. Retired keys can still verify tokens for a grace period.
 
     Args:
         now_s: Returns the time in seconds since the epoch.
-        life_s: How long a key signs tokens.
-        grace_s: How long a key still verifies tokens afterwards. Pass the lifetime of a token.
+        life_s: The period during which a key signs new tokens.
+        grace_s: The period during which a retired key still verifies tokens. Pass the token lifetime.
     """
 
     def __init__(self, *, now_s: Callable[[], float], life_s: float, grace_s: float) -> None:
@@ -91,7 +91,7 @@ class SigningKeys:
 
 
 class TokenLifetimes(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The section [tokens]: lifetimes in seconds."""
+    """The [tokens] configuration section: token and key lifetimes, in seconds."""
 
     life_s: Annotated[PositiveInt, setting_info("Access token")] = 900
     refresh_life_s: Annotated[PositiveInt, setting_info("Refresh token, which can be used once")] = 12 * 3600
@@ -99,7 +99,7 @@ class TokenLifetimes(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
 
 class SessionState(enum.Enum):
-    """Whether a login session is alive, has only expired access tokens, or is revoked or unknown."""
+    """State of a login session. A session is expired once all of its access tokens have expired."""
 
     ALIVE = enum.auto()
     EXPIRED = enum.auto()
@@ -109,12 +109,12 @@ class SessionState(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class TokenClaims:
-    """The user and the session of a valid token.
+    """The user and session identified by a valid token.
 
     Attributes:
-        username: The user who has logged in.
+        username: The authenticated user.
         role: The role of the user's account.
-        sid: The id of the login session. It stays the same when the token is refreshed.
+        sid: The login session ID. It stays the same when the token is refreshed.
     """
 
     username: str
@@ -137,7 +137,7 @@ class _JwtClaims(msgspec.Struct, frozen=True):
 
 @dataclass(slots=True)
 class _LoginSession:
-    """A session. Only the refresh token with the number `refresh_count` is valid."""
+    """Server-side session state. Only the refresh token numbered `refresh_count` is valid."""
 
     account: Account
     refresh_count: int = 0
@@ -146,14 +146,16 @@ class _LoginSession:
 
 
 class AuthService:
-    """Creates, verifies and revokes login sessions. Keep `run` running, so that changes to accounts take effect.
+    """Service that creates, verifies and revokes login sessions.
+
+    Start `run` as a background task so that account changes take effect.
 
     Args:
         accounts: The users who can log in.
         now_s: Returns the time in seconds since the epoch.
-        lifetimes: How long tokens and keys are valid; None for the defaults.
-        metrics: Counts the outcomes of logins; None if the counts are not needed.
-        max_sessions: The maximum number of sessions of all users together.
+        lifetimes: Token and key lifetimes, or None for the defaults.
+        metrics: The counters for login outcomes, or None if they are not needed.
+        max_sessions: The maximum number of sessions across all users.
     """
 
     def __init__(
@@ -173,17 +175,17 @@ class AuthService:
         self._keys = SigningKeys(now_s=now_s, life_s=self._lifetimes.key_life_s, grace_s=self._lifetimes.life_s)
         self._refresh_key = secrets.token_bytes(32)
         self._sessions: dict[str, _LoginSession] = {}
-        """The sessions by `sid`; the session that was refreshed last comes last."""
+        """Sessions by `sid`, ordered from least to most recently refreshed."""
         self._listeners: list[RevocationListener] = []
 
     def listen(self, listener: RevocationListener) -> None:
-        """Register `listener` to be called with the IDs (`sid`) of the revoked login sessions at each revocation."""
+        """Register a callback that receives the session IDs (`sid`) whenever sessions are revoked."""
         self._listeners.append(listener)
 
     async def log_in(self, username: str, password: str) -> LoginResponse | LoginFailure:
         """Check a password, and start a session.
 
-        At `max_sessions`, the user with the most sessions loses the session that was refreshed longest ago.
+        At `max_sessions`, the least recently refreshed session of the user with the most sessions is evicted.
 
         Returns:
             The access token and the refresh token, or the reason for the failure.
@@ -200,8 +202,8 @@ class AuthService:
         """Exchange a refresh token for a new access token and a new refresh token.
 
         Returns:
-            The tokens; None if the refresh token is unknown or expired. If the refresh token was used before (RFC 9700
-            §4.14.2) or the account has changed, the result is None too, and the session is revoked.
+            The tokens, or None if the refresh token is unknown or expired. If the refresh token was used before (RFC
+            9700 §4.14.2) or the account has changed, the result is None too, and the session is revoked.
         """
         sid, _, rest = refresh_token.partition(".")
         count, _, _ = rest.partition(".")
@@ -213,7 +215,7 @@ class AuthService:
             return None
 
         if int(count) != session.refresh_count:
-            # One of the two users has stolen the token, but it is unknown which (RFC 9700 §4.14.2).
+            # The token was stolen, and we cannot tell the attacker from the legitimate client (RFC 9700 §4.14.2).
             self._metrics.logins["reused"] += 1
             _log.warning(
                 "a refresh token of %s was used twice: session %s is revoked", session.account.username, sid[:8]
@@ -243,7 +245,7 @@ class AuthService:
         return TokenClaims(session.account.username, session.account.role, claims.sid)
 
     def session_state(self, sid: str) -> SessionState:
-        """Return the state of the login session with this `TokenClaims.sid`; REVOKED if it is unknown.
+        """Return the state of the login session with this `TokenClaims.sid`, or REVOKED if it is unknown.
 
         A session is alive until its newest access token expires.
         """
@@ -257,17 +259,17 @@ class AuthService:
         self._revoke([sid])
 
     def revoke_user(self, username: str) -> int:
-        """Revoke all sessions of a user, and return their number."""
+        """Revoke all of a user's sessions and return the number revoked."""
         return self._revoke([sid for sid, session in self._sessions.items() if session.account.username == username])
 
     def revoke_all_but_admins(self) -> int:
-        """Revoke all sessions of users who are not admins, and return their number."""
+        """Revoke all non-admin sessions and return the number revoked."""
         return self._revoke(
             [sid for sid, session in self._sessions.items() if session.account.role is not AccountRole.ADMIN]
         )
 
     def revoke_all(self) -> int:
-        """Revoke all sessions, and return their number."""
+        """Revoke all sessions and return the number revoked."""
         return self._revoke(list(self._sessions))
 
     async def check_accounts(self) -> None:
@@ -283,7 +285,7 @@ class AuthService:
             await self.check_accounts()
 
     def _claims(self, token: str) -> _JwtClaims | None:
-        import jwt  # noqa: PLC0415 - it is slow to import, and the demo shows its past before the first login
+        import jwt  # noqa: PLC0415 - slow to import, and the demo shows its history before the first login
 
         if len(token) > _MAX_TOKEN_LENGTH or not token.isascii():
             return None
@@ -330,7 +332,7 @@ class AuthService:
         )
 
     def _refresh_token(self, sid: str, number: int) -> str:
-        # The token contains its own MAC, so that used ones are recognised without being stored.
+        # The token carries a MAC, so reuse can be detected without storing old tokens.
         identifier = f"{sid}.{number}"
         return f"{identifier}.{hashlib.blake2b(identifier.encode(), key=self._refresh_key, digest_size=32).hexdigest()}"
 
@@ -343,7 +345,7 @@ class AuthService:
         self._remove_expired()
         if len(self._sessions) < self._max_sessions:
             return
-        # A user who logs in repeatedly must not end the sessions of others.
+        # A user who logs in repeatedly must not evict other users' sessions.
         ((busiest, _),) = Counter(session.account.username for session in self._sessions.values()).most_common(1)
         self._revoke([next(sid for sid, session in self._sessions.items() if session.account.username == busiest)])
 

@@ -1,1 +1,1 @@
-"""Who is let in, and how much one client can use: addresses, rates and limits."""
+"""Admission control: access rules, connection limits and per-client rate limits."""

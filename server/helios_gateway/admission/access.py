@@ -1,4 +1,4 @@
-"""Which requests are allowed: by token and role, by Host and Origin header, and by the way they reached the gateway."""
+"""Request access control based on tokens, roles, and the Host, Origin and proxy headers."""
 
 import re
 from collections.abc import Callable, Collection
@@ -16,7 +16,7 @@ from helios_gateway.admission.rejection_log import RejectionLog
 
 _METHODS: Final = "GET, POST, OPTIONS"
 _ORIGIN: Final = re.compile(r"null|https?://[a-z0-9.:\[\]-]{1,100}")
-"""This matches what a browser sends. Anything else is not logged."""
+"""Pattern for Origin values that a browser would send. Other values are kept out of the log."""
 _BEARER: Final = "Bearer "
 _PROXY_HEADER_PREFIX: Final = "x-forwarded"
 _PROXY_HEADERS: Final = frozenset(
@@ -46,29 +46,29 @@ _PROXY_HEADERS: Final = frozenset(
         "x-remote-ip",
     }
 )
-"""Proxies add these headers, and those that begin with `_PROXY_HEADER_PREFIX`. Clients do not send them."""
+"""Headers that proxies add and clients do not send, besides those starting with `_PROXY_HEADER_PREFIX`."""
 
 
 def header_token(request: web.Request) -> str:
-    """Return the token of the Authorization header, or "" if there is none.
+    """Return the token from the Authorization header, or "" if there is none.
 
-    `Bearer ` is optional before it (wire.md §1).
+    The `Bearer ` prefix is optional (wire.md §1).
     """
     return request.headers.get(hdrs.AUTHORIZATION, "").removeprefix(_BEARER)
 
 
 @dataclass(frozen=True, slots=True)
 class AccessRules:
-    """The configured rules for who can send requests.
+    """Access control settings.
 
     Attributes:
-        allowed_origins: The origins besides loopback whose pages can send requests, such as `https://example.com`.
-        allowed_hosts: The names besides loopback that the Host header can have, without a port.
+        allowed_origins: Origins allowed in addition to loopback, such as `https://example.com`.
+        allowed_hosts: Host header values allowed in addition to loopback, without a port.
         is_proxied: Whether all requests come through a proxy, so that X-Forwarded-For has the client's address. The
-            gateway must then be reachable only through the proxy. If False, requests with a proxy's headers are
+            gateway must then be reachable only through the proxy. If False, requests with proxy headers are
             rejected.
-        readonly_may_watch: Whether users who are not admins can open the socket and read `/admin`.
-        metrics_token: The fixed token for `/metrics`; "" for none.
+        readonly_may_watch: Whether non-admin users may open the WebSocket and read `/admin`.
+        metrics_token: The static token for `/metrics`, or "" if none is configured.
     """
 
     allowed_origins: Collection[str] = ()
@@ -79,12 +79,12 @@ class AccessRules:
 
 
 class AccessPolicy:
-    """Decides which hosts, origins and users are allowed to send requests.
+    """Policy that decides which hosts, origins and users may send requests.
 
     Args:
-        rules: The rules at the start. The attribute `rules` can be set at any time.
+        rules: The initial rules. The `rules` attribute can be replaced at any time.
         auth: Verifies the tokens.
-        rejections: Counts and logs what is rejected.
+        rejections: Counts and logs rejections.
     """
 
     def __init__(self, rules: AccessRules, auth: AuthService, rejections: RejectionLog) -> None:
@@ -93,27 +93,27 @@ class AccessPolicy:
         self.rules = rules
 
     def address(self, request: web.Request) -> str:
-        """Return the address or network under which a client is counted and logged (see `rate_key`)."""
+        """Return the client address or network used for rate limiting and logging (see `rate_key`)."""
         client = _forwarded_client(request) if self.rules.is_proxied else None
         return rate_key(client or request.remote or "")
 
     def is_local(self, request: web.Request) -> bool:
-        """Return whether the client runs on this machine. Behind a proxy that is unknown, so the answer is False."""
+        """Return whether the client is on the local host. Always False behind a proxy, where this is unknown."""
         return not self.rules.is_proxied and is_loopback(request.remote or "")
 
     def can_watch(self, claims: TokenClaims) -> bool:
-        """Return whether the user can open the socket and read `/admin`."""
+        """Return whether the user may open the WebSocket and read `/admin`."""
         return claims.is_admin or self.rules.readonly_may_watch
 
     def authorize(
         self, request: web.Request, is_allowed: Callable[[TokenClaims], bool] = lambda _claims: True
     ) -> TokenClaims:
-        """Return the claims of a REST request's token, and protect the request from eviction.
+        """Authorize a REST request, protect its connection from eviction, and return the token's claims.
 
-        It checks header, token and permission, in this order (wire.md §1).
+        The header, token and permission are checked in that order (wire.md §1).
 
         Args:
-            request: The request. Only its Authorization header counts: a token in the query is ignored.
+            request: The request. Only its Authorization header is used; a token in the query string is ignored.
             is_allowed: Returns whether the user has the permission. By default, every user has it.
 
         Raises:
@@ -132,18 +132,18 @@ class AccessPolicy:
         return claims
 
     def require_admin(self, request: web.Request) -> TokenClaims:
-        """Like `authorize`, but only for admins."""
+        """Authorize a request like `authorize`, requiring the admin role."""
         return self.authorize(request, lambda claims: claims.is_admin)
 
     def authorize_metrics(self, request: web.Request) -> None:
         """Check that a request is allowed to read `/metrics`.
 
-        It needs the metrics token, or the token of a user who can watch. If no metrics token is configured, a client on
-        this machine needs no token.
+        Requires the metrics token or the token of a user with monitoring access. If no metrics token is configured,
+        local clients need no token.
 
         Raises:
             web.HTTPUnauthorized: A token is needed, and is missing or invalid.
-            web.HTTPForbidden: The user is not allowed to watch.
+            web.HTTPForbidden: The user has no monitoring access.
         """
         token = self.rules.metrics_token
         sent = header_token(request)
@@ -151,9 +151,9 @@ class AccessPolicy:
             self.authorize(request, self.can_watch)
 
     def reject_proxy(self, request: web.Request) -> web.Response | None:
-        """Return a response that rejects the request if it came through a proxy and none is configured, otherwise None.
+        """Return a 403 response if the request came through a proxy but none is configured, otherwise None.
 
-        All clients of the proxy would count as this machine, where the demo passwords and fault injection are allowed.
+        Without this check, all proxied clients would appear local, and could use demo passwords and fault injection.
         """
         if self.rules.is_proxied or not any(map(_is_proxy_header, request.headers)):
             return None
@@ -163,12 +163,12 @@ class AccessPolicy:
         )
 
     def has_allowed_host(self, request: web.Request) -> bool:
-        """Return whether the Host header names this gateway. After DNS rebinding, it names the attacker's site."""
+        """Return whether the Host header is allowed. In a DNS rebinding attack, it names the attacker's site."""
         host = _host_of(f"//{request.headers.get(hdrs.HOST, '')}")
         return is_loopback(host) or host in map(str.lower, self.rules.allowed_hosts)
 
     def reject_site(self, request: web.Request) -> web.Response | None:
-        """Return a response that rejects an unknown Host (DNS rebinding) or Origin, otherwise None."""
+        """Return a 403 response if the Host (DNS rebinding) or Origin header is not allowed, otherwise None."""
         if not self.has_allowed_host(request):
             self._rejections.count_rejection(
                 "host", self.address(request), "the Host header of a request is not allowed: see allowed_hosts"
@@ -220,7 +220,7 @@ class AccessPolicy:
         )
 
     async def add_cors_headers(self, request: web.Request, response: web.StreamResponse) -> None:
-        """Allow the page that sent the request to read the response (a handler for aiohttp's `on_response_prepare`)."""
+        """Add CORS headers if the request's origin is allowed. Handler for aiohttp's `on_response_prepare`."""
         response.headers[hdrs.VARY] = "Origin"
         origin = request.headers.get(hdrs.ORIGIN)
         if origin is not None and self.is_allowed_origin(origin):

@@ -1,4 +1,4 @@
-"""Addresses of clients: whether they are loopback, how they are counted, and which one a proxy reports."""
+"""Client address helpers: loopback detection, rate limit keys and X-Forwarded-For parsing."""
 
 import ipaddress
 from typing import Final
@@ -8,7 +8,7 @@ ANY_ADDRESS: Final = frozenset({"", "0.0.0.0", "::"})  # noqa: S104 - only compa
 
 
 def is_loopback(host: str) -> bool:
-    """Return whether a host name or address can only mean this machine."""
+    """Return whether `host` is "localhost" or a loopback address."""
     if host == "localhost":
         return True
     try:
@@ -22,9 +22,9 @@ def is_loopback(host: str) -> bool:
 
 
 def rate_key(host: str) -> str:
-    """Return the key under which an address is counted: the address, or its first 64 bits for IPv6.
+    """Return the rate limit key for an address: the IPv4 address itself, or the /64 network for IPv6.
 
-    One household usually has a whole network of that size.
+    A single household usually controls an entire /64.
 
     `host` is an IP address without a port or brackets; any other text is returned unchanged. An IPv6 key looks like
     `2001:db8::/64`.
@@ -43,13 +43,13 @@ def rate_key(host: str) -> str:
 def forwarded_for(chain: str) -> str | None:
     """Return the client's IP address from X-Forwarded-For: the last entry that is not loopback, without its port.
 
-    The entries before it are sent by the client, so they cannot be trusted.
+    Earlier entries are supplied by the client, so they cannot be trusted.
 
     Args:
         chain: The header's value, such as "203.0.113.7, 127.0.0.1".
 
     Returns:
-        The address; None if there is no such entry, or if it is not an IP address.
+        The address, or None if there is no such entry or it is not an IP address.
     """
     for entry in reversed(chain.split(",")):
         host = _without_port(entry.strip())

@@ -1,4 +1,4 @@
-"""The TLS certificate of the gateway, and its renewal without a restart (RFC 8446, RFC 5246)."""
+"""TLS certificate loading and hot reloading (RFC 8446, RFC 5246)."""
 
 import asyncio
 import logging
@@ -17,11 +17,11 @@ _FileVersions = tuple[tuple[int, int, int, int], ...]
 
 
 class CertificateError(Exception):
-    """The certificate cannot be used. The text is a message for the user."""
+    """Raised when the certificate or key is unusable. The message is user-facing."""
 
 
 class Certificates:
-    """The TLS certificate of the gateway, which can be replaced while the gateway runs.
+    """The gateway's TLS certificate, which can be replaced at runtime.
 
     Args:
         certificate: The PEM file with the certificate chain.
@@ -44,11 +44,11 @@ class Certificates:
         self.context.sni_callback = self._select_context
 
     def reload(self, certificate: Path | None = None, key: Path | None = None) -> None:
-        """Load the certificate and the key again.
+        """Reload the certificate and key.
 
         Args:
-            certificate: The certificate file to use from now on; None keeps the path.
-            key: The key file to use from now on; None keeps the path.
+            certificate: A new certificate path, or None to keep the current one.
+            key: A new key path, or None to keep the current one.
 
         Raises:
             CertificateError: The files cannot be used. The previous certificate and paths stay in use.
@@ -80,13 +80,13 @@ class Certificates:
                 _log.info("the certificate was renewed")
 
     def _select_context(self, connection: Any, _name: str | None, _context: ssl.SSLContext) -> None:
-        # OpenSSL calls this for each handshake, also if the client sends no server name.
+        # OpenSSL calls this for each handshake, even if the client sends no server name.
         connection.context = self._current
 
     def _file_versions(self) -> _FileVersions:
-        """Return values that change when a file is changed or replaced.
+        """Return a `stat` fingerprint of each file, for detecting modification or replacement.
 
-        A file that is missing, as it can be during a renewal, is left out.
+        Missing files are skipped, since they may disappear briefly during a renewal.
         """
         versions = []
         for path in (self._certificate, self._key):

@@ -1,4 +1,4 @@
-"""TCP and TLS connections: the listening ports, and the limits on new connections."""
+"""TCP and TLS listeners, with admission control for new connections."""
 
 import asyncio
 import errno
@@ -29,33 +29,36 @@ from helios_system.sockets import accept
 from helios_system.tasks import Tasks, keep_running
 
 _LINGER_S: Final = 1.0
-"""Rejected clients have this long to read the reason."""
+"""Time that a rejected connection stays open so that the client can read the response."""
 _TLS_SHUTDOWN_S: Final = 1.0
 _ACCEPT_RETRY_S: Final = 0.5
-"""If the system cannot accept connections, retrying immediately would keep the event loop busy."""
+"""Delay after `accept` fails. Retrying immediately would spin the event loop."""
 _log = logging.getLogger(__name__)
 _BACKLOG: Final = 1024
 _EVICTION_GRACE_S = 0.25
-"""Time for a new connection to authenticate. Without it, attackers who reconnect at once would displace every login."""
+"""Grace period for a new connection to authenticate, so rapidly reconnecting attackers cannot evict every login."""
 _MAX_GRACE_CONNECTIONS: Final = 4
-"""An address with more unauthenticated connections gets no grace period, so that it cannot delay other clients."""
+"""Maximum number of unauthenticated connections for an address to qualify for the grace period.
+
+The limit prevents a single address from delaying other clients.
+"""
 _ROOM_POLL_S: Final = 0.01
 
 
 class Connections:
-    """Applies the connection limits across all ports of a gateway.
+    """Connection limiter shared by all ports of a gateway.
 
     At a limit, a new connection evicts an unauthenticated connection if possible, and is rejected otherwise.
 
     Args:
-        limits: The maximum numbers and rate of connections, and the HTTP timeouts.
-        rejections: Counts and logs what is rejected.
-        now_s: Returns the time of a monotonic clock.
-        is_proxied: Whether the connections come from a proxy, so that the limits per address do not apply.
+        limits: The connection limits and HTTP timeouts.
+        rejections: Counts and logs rejections.
+        now_s: Returns the monotonic time in seconds.
+        is_proxied: Whether the connections come from a proxy, in which case per-address limits do not apply.
 
     Attributes:
-        surplus: How many connections are accepted per iteration of the event loop, and how many rejected ones can
-            linger. Both use open files beyond the limit.
+        surplus: Maximum number of connections accepted per event loop iteration, and of lingering rejected connections.
+            Both use file descriptors beyond the connection limit.
     """
 
     def __init__(
@@ -109,7 +112,7 @@ class Connections:
             connection.abort()
 
     def _apply_address_limits(self, address: str) -> bytes | None:
-        """Make room within the per-address limits, or return a rejection response."""
+        """Enforce the per-address limits, evicting if needed. Return a rejection response, or None if admitted."""
         if self._is_proxied:
             return None
         wait_s = self._rate_by_address.acquire(address, self._now_s())
@@ -132,7 +135,7 @@ class Connections:
         return _retry_later(429, "Too many open connections from your address", RETRY_WHEN_FULL_S)
 
     async def _apply_total_limits(self, address: str) -> bytes | None:
-        """Make room within the gateway-wide limits, or return a rejection response."""
+        """Enforce the gateway-wide limits, evicting if needed. Return a rejection response, or None if admitted."""
         limits = self.limits
         while len(self) >= limits.connections or self._slots.evictable_total >= limits.unauthenticated_connections:
             if not self._slots.evictable_total:
@@ -221,7 +224,7 @@ def _retry_later(status: int, message: str, wait_s: float) -> bytes:
 
 
 class _NewConnection(asyncio.Protocol):
-    """A new connection, until it has a transport."""
+    """Placeholder protocol used until a new connection has a transport."""
 
     def __init__(self, accept: Callable[[asyncio.Transport], None]) -> None:
         self._accept = accept
@@ -232,7 +235,7 @@ class _NewConnection(asyncio.Protocol):
 
 
 class _RejectedConnection(asyncio.Protocol):
-    """A connection that is rejected with a response. Its request is not read."""
+    """Protocol that sends a rejection response without reading the request."""
 
     def __init__(self, response: bytes, lingering: "set[_RejectedConnection]", max_lingering: int) -> None:
         self._max_lingering = max_lingering
@@ -242,7 +245,7 @@ class _RejectedConnection(asyncio.Protocol):
         self._timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Send the response."""
+        """Send the rejection response and start closing the connection."""
         self._transport = cast("asyncio.Transport", transport)
         self._transport.write(self._response)
         if len(self._lingering) >= self._max_lingering or not self._transport.can_write_eof():
@@ -254,7 +257,7 @@ class _RejectedConnection(asyncio.Protocol):
         self._timer = asyncio.get_running_loop().call_later(_LINGER_S, self.abort)
 
     def connection_lost(self, _error: Exception | None) -> None:
-        """Stop the timer."""
+        """Stop tracking the connection and cancel its linger timer."""
         self._lingering.discard(self)
         if self._timer is not None:
             self._timer.cancel()
@@ -266,7 +269,7 @@ class _RejectedConnection(asyncio.Protocol):
 
 
 def _raw_response(status: int, message: str, fields: str = "") -> bytes:
-    """Return a response like that of `http_protocol.text`, for a connection without a request."""
+    """Build a raw HTTP response in the format of `http_protocol.text`, for use before a request is parsed."""
     return (
         f"HTTP/1.1 {status} {HTTPStatus(status).phrase}\r\nServer: helios-gateway\r\nConnection: close\r\n"
         f"Content-Type: text/plain; charset=utf-8\r\nX-Content-Type-Options: nosniff\r\n"
@@ -275,14 +278,14 @@ def _raw_response(status: int, message: str, fields: str = "") -> bytes:
 
 
 class _Acceptor:
-    """Accepts the connections of one port.
+    """Accept loop for a single port.
 
-    asyncio's own server reports a TLS connection only after its handshake, and would hold any number until then.
+    asyncio's own server reports a TLS connection only after its handshake, so it cannot limit pending handshakes.
 
     Args:
-        connections: Applies the limits. A handshake has the time limit of a request header.
+        connections: Applies the limits. Handshakes use the request header timeout.
         server: Handles the requests.
-        tls: The server's context; None serves unencrypted HTTP.
+        tls: The TLS context, or None for plain HTTP.
     """
 
     def __init__(self, connections: Connections, server: web.Server, tls: ssl.SSLContext | None) -> None:
@@ -297,7 +300,7 @@ class _Acceptor:
             await keep_running(lambda: self._accept(listener), "accepting connections")
         finally:
             if self._tls is None:
-                # These tasks wait for no client. If one were cancelled, uvloop would not report its connection as lost.
+                # These tasks never block on a client. If cancelled, uvloop would not report their connections as lost.
                 await self._tasks.wait()
             await self._tasks.close()
 
@@ -310,7 +313,7 @@ class _Acceptor:
             except OSError as error:
                 _log.warning("cannot accept connections: %s", error.strerror)
                 await asyncio.sleep(_ACCEPT_RETRY_S)
-            await asyncio.sleep(0)  # `accept` does not yield while clients wait, so a flood would stop all else
+            await asyncio.sleep(0)  # `accept` does not yield while clients are queued, so a flood would starve the loop
 
     async def _start_connection(self, client: socket.socket, host: str) -> None:
         try:
@@ -328,7 +331,7 @@ class _Acceptor:
 
 
 class PortError(OSError):
-    """The port cannot be opened. The text is a message for the user."""
+    """Raised when a port cannot be opened. The message is user-facing."""
 
 
 class Port:
@@ -339,7 +342,7 @@ class Port:
         host: The address to listen on.
         port: The port number. 0 selects a free port at the first `open`, and keeps it.
         connections: Applies the limits to new connections.
-        tls: The server's context; None serves unencrypted HTTP.
+        tls: The TLS context, or None for plain HTTP.
 
     Attributes:
         number: The port number. After `open`, it is never 0.
@@ -363,7 +366,7 @@ class Port:
         return f"{'http' if self._tls is None else 'https'}://{host}:{self.number}"
 
     async def open(self) -> None:
-        """Bind the port and return; requests are served in the background until `close`. Does nothing if it is open.
+        """Bind the port and serve requests in the background until `close`. Does nothing if already open.
 
         Raises:
             PortError: The port cannot be opened, for example because it is in use.
@@ -437,7 +440,7 @@ def _port_error(error: OSError, host: str, port: int) -> str:
 
 
 class ClientLimits:
-    """The objects that apply the limits on clients, shared by all ports of a gateway.
+    """The client limiters shared by all ports of a gateway.
 
     Args:
         limits: The configured limits.
@@ -446,8 +449,8 @@ class ClientLimits:
         is_proxied: Whether clients connect through a proxy, so that connections are not limited per address.
 
     Attributes:
-        now_s: Returns the time of a monotonic clock.
-        rejections: Counts and logs what is rejected.
+        now_s: Returns the monotonic time in seconds.
+        rejections: Counts and logs rejections.
         connections: Limits TCP and TLS connections.
         socket_quota: Limits WebSockets.
         login_throttle: Limits login attempts.
@@ -455,7 +458,7 @@ class ClientLimits:
 
     def __init__(self, limits: Limits, metrics: Metrics, accounts: Accounts, *, is_proxied: bool = False) -> None:
         self.limits = limits
-        self.now_s = now_s = time.perf_counter  # on Windows, `monotonic` has steps of 15.6 ms
+        self.now_s = now_s = time.perf_counter  # on Windows, `monotonic` has a resolution of 15.6 ms
         self.rejections = RejectionLog(metrics, now_s)
         self.connections = Connections(limits, self.rejections, now_s, is_proxied=is_proxied)
         self.socket_quota = SocketQuota(limits, self.rejections, now_s)

@@ -1,4 +1,4 @@
-"""Limits on logins: exponential backoff after wrong passwords, and a maximum rate."""
+"""Login throttling: rate limits and exponential backoff after failed attempts."""
 
 import asyncio
 import math
@@ -18,11 +18,11 @@ from helios_gateway.admission.rejection_log import RejectionLog
 from helios_protocol.endpoints import LoginResponse
 
 _MAX_CONCURRENT_LOGINS: Final = 2
-"""This equals the number of hashing threads, so that a queued attempt is checked against earlier results."""
+"""Maximum concurrent logins per queue. Matches the hashing thread count, so queued attempts see earlier failures."""
 _MAX_GUESSING_ADDRESSES: Final = 20
-"""After this many new addresses have used up their free attempts for one user, all new addresses must wait."""
+"""Number of new addresses that may exhaust their free attempts on a user before all new addresses are throttled."""
 _SUSPECT_S: Final = 86_400.0
-"""For this long after a wrong password, an address cannot use the reserve."""
+"""Time after a failed login during which an address cannot use the reserved attempts."""
 _READ_KNOWN_S: Final = 1.0
 
 
@@ -33,20 +33,22 @@ class _LoginQueue:
 
 
 class LoginThrottle:
-    """The limits on logins for all ports of a gateway.
+    """Login throttle shared by all ports of a gateway.
 
-    An address is *known* for a user who has logged in from it, also before a restart. Attackers cannot lock the user
-    out there: only wrong passwords for this user from this address count, and known addresses have their own queue. A
-    new address has free attempts, which count for all users together. The total for one user from new addresses is
-    limited too, so that a dictionary cannot be tried from many addresses. Half of that total is a reserve for
-    addresses without a wrong password, so an attacker must keep finding new ones to keep the user out. Even then, an
-    administrator can make the user's address known.
+    An address is *known* for a user once they have logged in from it, and stays known across restarts. Attackers cannot
+    lock a user out of a known address: only failures for that user and address count, and known addresses have a
+    separate queue.
+
+    A new address gets a few free attempts, shared across all usernames. Each user's total failures from new addresses
+    are also limited, to prevent distributed dictionary attacks. Half of that budget is reserved for addresses with no
+    failures, so an attacker needs a steady supply of fresh addresses to lock the user out. Even then, an administrator
+    can mark the user's address as known.
 
     Args:
-        limits: The login rate, the backoff and the length of the queues.
-        rejections: Counts and logs what is rejected.
-        accounts: Stores the known addresses. The constructor reads them, which blocks.
-        now_s: Returns the time of a monotonic clock.
+        limits: The login rate, backoff and queue length settings.
+        rejections: Counts and logs rejections.
+        accounts: Stores the known addresses. The constructor blocks while reading them.
+        now_s: Returns the monotonic time in seconds.
     """
 
     def __init__(
@@ -81,10 +83,10 @@ class LoginThrottle:
     async def attempt(
         self, username: str, address: str, log_in: Callable[[], Awaitable[LoginResponse | LoginFailure]]
     ) -> LoginResponse | LoginFailure | web.Response:
-        """Wait for this client's turn, try its login, and count the outcome.
+        """Queue a login attempt, run it if the limits allow, and record the outcome.
 
         Args:
-            username: The name that the client has sent, valid or not.
+            username: The unvalidated username sent by the client.
             address: The client's address, from `AccessPolicy.address`.
             log_in: Checks the password. It is called at most once.
 
@@ -149,7 +151,7 @@ class LoginThrottle:
         )
 
     async def _read_known(self) -> None:
-        """Add the addresses that `helios-gateway user allow` has stored meanwhile."""
+        """Reload the known addresses to pick up additions by `helios-gateway user allow`."""
         if self._now_s() - self._read_known_s >= _READ_KNOWN_S:
             self._read_known_s = self._now_s()
             for username, address in await asyncio.to_thread(self._accounts.logins):

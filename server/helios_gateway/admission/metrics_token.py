@@ -1,4 +1,4 @@
-"""The fixed token of Prometheus, which opens `/metrics` and nothing else."""
+"""Load the static token that grants Prometheus access to `/metrics` only."""
 
 import os
 import re
@@ -11,23 +11,23 @@ from helios_system.compat import IS_WINDOWS
 from helios_system.root_safety import open_secret
 
 CREDENTIAL: Final = "metrics-token"
-"""The name cannot be `metrics.token`, which is the credential of a cluster with the id `metrics`."""
+"""Name of the systemd credential. `metrics.token` would clash with the credential for a cluster with ID `metrics`."""
 _TOKEN: Final = re.compile(rb"[!-~]{32,256}")
 _MAX_BYTES: Final = 1024
 
 
 class MetricsTokenError(Exception):
-    """The token cannot be used. The text is a message for the user."""
+    """Raised when the metrics token is unusable. The message is user-facing."""
 
 
 def read_metrics_token(file: str) -> str:
-    """Return the fixed token for `/metrics`; "" if none is configured.
+    """Return the static token for `/metrics`, or "" if none is configured.
 
     Args:
-        file: The path of the token's file; "" uses systemd's credential `metrics-token`, if it exists.
+        file: The token file's path, or "" to use the systemd credential `metrics-token` if it exists.
 
     Raises:
-        MetricsTokenError: The file is unreadable, is open to other users, or is not one word of 32 to 256 ASCII
+        MetricsTokenError: The file is unreadable, is accessible to other users, or is not one word of 32 to 256 ASCII
             characters.
     """
     folder = os.environ.get("CREDENTIALS_DIRECTORY")

@@ -1,7 +1,6 @@
-"""Limits on how often a client can do something: leaky buckets and exponential backoff.
+"""Rate limiting with leaky buckets and exponential backoff.
 
-Times are passed in, in seconds of any clock. The number of keys is limited: the one that was used longest ago is
-forgotten first.
+Callers pass in the time, in seconds on any clock. The number of tracked keys is bounded by LRU eviction.
 """
 
 from collections import OrderedDict
@@ -11,16 +10,16 @@ from typing import Final, Generic, TypeVar
 
 K = TypeVar("K", bound=Hashable)
 _ROUNDING_ERROR: Final = 1e-3
-"""This is larger than the rounding error of a time in seconds since 1970. Errors do not accumulate."""
+"""Tolerance that exceeds the floating-point error of a Unix timestamp. Errors do not accumulate."""
 
 
 @dataclass(frozen=True, slots=True)
 class Rate:
-    """An allowed rate of requests.
+    """A request rate limit.
 
     Attributes:
-        per_s: Requests per second in the long run; above 0.
-        burst: How many requests can arrive at the same time; above 0.
+        per_s: Sustained requests per second. Must be positive.
+        burst: Maximum number of requests in a burst. Must be positive.
     """
 
     per_s: float
@@ -28,7 +27,7 @@ class Rate:
 
 
 class LeakyBucket:
-    """Measures by how much one sender exceeds `rate`. The bucket itself rejects nothing.
+    """Leaky bucket that measures how far a sender exceeds `rate`, without rejecting anything itself.
 
     Call `add` for every request, even a rejected one, and compare the result with `rate.burst`.
     """
@@ -41,14 +40,14 @@ class LeakyBucket:
         self._at_s = 0.0
 
     def level(self, now_s: float) -> float:
-        """Return how many requests are in the bucket, which drains by `rate.per_s` per second down to 0.
+        """Return the number of requests in the bucket, without adding one.
 
-        Nothing is counted. `now_s` is the current time, by the same monotonic clock as in `add`.
+        The bucket drains by `rate.per_s` per second down to 0. `now_s` must use the same monotonic clock as `add`.
         """
         return max(0.0, self._level - max(0.0, now_s - self._at_s) * self.rate.per_s)
 
     def add(self, now_s: float) -> float:
-        """Count one request at the monotonic time `now_s`, and return how many requests are now in the bucket.
+        """Add a request at the monotonic time `now_s` and return the bucket's new level.
 
         The bucket drains by `rate.per_s` per second. A result above `rate.burst` means that the rate is exceeded.
         """
@@ -59,11 +58,11 @@ class LeakyBucket:
 
 
 class RateLimiter(Generic[K]):
-    """Limits the rate of requests per key, such as an address or a user, with a leaky bucket for each key.
+    """Rate limiter with one leaky bucket per key, such as an address or username.
 
     Args:
         rate: The allowed rate of each key.
-        max_keys: How many keys are remembered. The key that was counted longest ago is forgotten first.
+        max_keys: Maximum number of tracked keys. The least recently counted key is evicted first.
     """
 
     def __init__(self, rate: Rate, max_keys: int) -> None:
@@ -72,11 +71,11 @@ class RateLimiter(Generic[K]):
         self._buckets: OrderedDict[K, LeakyBucket] = OrderedDict()
 
     def wait_s(self, key: K, now_s: float, reserve: float = 0.0) -> float:
-        """Return how long the key must wait before its next request; 0 if it need not wait. Nothing is counted.
+        """Return the seconds until the key's next request is allowed, or 0. Does not count a request.
 
         Args:
             key: The sender of the request.
-            now_s: The current time, by the same monotonic clock in all calls.
+            now_s: The current time, from the same monotonic clock in all calls.
             reserve: The part of the burst that this request cannot use, in requests.
         """
         bucket = self._buckets.get(key)
@@ -86,11 +85,11 @@ class RateLimiter(Generic[K]):
         return excess / self._rate.per_s if excess > _ROUNDING_ERROR else 0.0
 
     def acquire(self, key: K, now_s: float) -> float:
-        """Count a request and return 0 if it is allowed. Otherwise count nothing, and return the seconds to wait.
+        """Try to count a request. Return 0 if it is allowed, otherwise the seconds to wait (without counting it).
 
         Args:
             key: The sender of the request, such as an address.
-            now_s: The current time, by the same monotonic clock in all calls.
+            now_s: The current time, from the same monotonic clock in all calls.
         """
         wait_s = self.wait_s(key, now_s)
         if wait_s:
@@ -107,17 +106,17 @@ class RateLimiter(Generic[K]):
 
 @dataclass(frozen=True, slots=True)
 class BackoffPolicy:
-    """No wait for the first `free` failures, then `first_s`, doubled by each further failure up to `longest_s`."""
+    """Backoff schedule: no delay for the first `free` failures, then `first_s`, doubling up to `longest_s`."""
 
     free: int
     first_s: float
     longest_s: float
 
     def after(self, failures: int) -> float:
-        """Return the wait after this number of failures, in seconds."""
+        """Return the delay in seconds after the given number of failures."""
         if failures <= self.free:
             return 0.0
-        # Limits the exponent, because a huge power would overflow.
+        # Cap the exponent to avoid overflow.
         return min(self.longest_s, self.first_s * 2.0 ** min(failures - self.free - 1, 60))
 
 
@@ -131,8 +130,8 @@ class FailureBackoff(Generic[K]):
     """Exponential backoff per key, such as an address.
 
     Args:
-        policy: The waits. A key's failures are forgotten if it has none for `longest_s` after the end of its wait.
-        max_keys: How many keys are remembered. The key that failed longest ago is forgotten first.
+        policy: The backoff schedule. A key resets after `longest_s` without failures once its delay has ended.
+        max_keys: Maximum number of tracked keys. The key that failed least recently is evicted first.
     """
 
     def __init__(self, policy: BackoffPolicy, max_keys: int) -> None:
@@ -141,12 +140,12 @@ class FailureBackoff(Generic[K]):
         self._failures: OrderedDict[K, _Failures] = OrderedDict()
 
     def wait_s(self, key: K, now_s: float) -> float:
-        """Return the seconds from the monotonic time `now_s` until `key` can try again; 0 if it can try now."""
+        """Return the seconds from the monotonic time `now_s` until `key` can try again, or 0 if it can try now."""
         failed = self._failures.get(key)
         return 0.0 if failed is None else max(0.0, failed.until_s - now_s)
 
     def add_failure(self, key: K, now_s: float) -> None:
-        """Count a failed attempt of `key`, and start its next wait at `now_s`, the current monotonic time."""
+        """Record a failure for `key` and start its next backoff delay at the monotonic time `now_s`."""
         failed = self._failures.get(key)
         if failed is None or now_s - failed.until_s > self._policy.longest_s:
             failed = self._failures[key] = _Failures(0, now_s)
@@ -157,11 +156,11 @@ class FailureBackoff(Generic[K]):
             self._failures.popitem(last=False)
 
     def forget_failures(self, key: K, failures: int | None = None) -> int:
-        """Reduce the failure count of a key. Its current wait continues, unless no failure is left.
+        """Reduce a key's failure count. The current delay stays in effect unless the count reaches zero.
 
         Args:
-            key: The key, known or not.
-            failures: How many failures to forget; None for all.
+            key: The key. Unknown keys are ignored.
+            failures: The number of failures to subtract, or None for all.
 
         Returns:
             The number of failures before this call.

@@ -1,4 +1,4 @@
-"""Counts and logs rejected connections, requests, logins and messages."""
+"""Metrics and throttled logging for rejected connections, requests, logins and messages."""
 
 import logging
 from collections.abc import Callable
@@ -19,14 +19,14 @@ class _LogThrottle:
 
 
 class RejectionLog:
-    """Counts rejected connections, requests and messages, and logs at most one per second and category.
+    """Rejection counter that logs at most one message per second for each category.
 
-    The texts passed to the methods are logged unchanged. They must not contain user input: people type passwords into
+    String arguments are logged verbatim. They must not contain user input: people type passwords into
     the wrong field.
 
     Args:
         metrics: The counters to increment.
-        now_s: Returns the time of a monotonic clock.
+        now_s: Returns the monotonic time in seconds.
     """
 
     def __init__(self, metrics: Metrics, now_s: Callable[[], float]) -> None:
@@ -40,18 +40,18 @@ class RejectionLog:
         Args:
             reason: The label in `Metrics.refused`.
             who: The client's address, or `USER at ADDRESS`, for the log.
-            why: A clause for the log, without user input, such as "too many new connections".
+            why: The log message, without user input, such as "too many new connections".
         """
         self.metrics.refused[reason] += 1
         self._log_throttled(f"refused {reason}", who, why)
 
     def count_abuse(self, reason: AbuseReason, who: str, why: str) -> None:
-        """Count and log a violation of a limit on an open socket.
+        """Count and log a limit violation on an open socket.
 
         Args:
             reason: The label in `Metrics.abused`.
             who: The client's address, or `USER at ADDRESS`, for the log.
-            why: A clause for the log, without user input, such as "it sends malformed messages".
+            why: The log message, without user input, such as "it sends malformed messages".
         """
         self.metrics.abused[reason] += 1
         self._log_throttled(f"abused {reason}", who, why)
@@ -62,7 +62,7 @@ class RejectionLog:
         Args:
             reason: "limited" for a rate limit or a backoff, "busy" for a full queue.
             who: The client's address, or `USER at ADDRESS`, for the log.
-            why: A clause for the log, without user input, such as "too many logins".
+            why: The log message, without user input, such as "too many logins".
         """
         self.metrics.logins[reason] += 1
         self._log_throttled(f"login {reason}", who, why)

@@ -30,7 +30,7 @@ class SlotTable:
     outlive its connection.
 
     Args:
-        now_s: Returns the time of a monotonic clock.
+        now_s: Returns the monotonic time in seconds.
     """
 
     def __init__(self, now_s: Callable[[], float]) -> None:
@@ -61,7 +61,7 @@ class SlotTable:
         return min(self._evictable_by_address.get(address, ()), key=attrgetter("since_s"), default=None)
 
     def eviction_candidate(self, has_grace: Callable[[Slot], bool]) -> Slot | None:
-        """Return the oldest evictable slot of the addresses that have the most, preferably an idle slot.
+        """Return the oldest evictable slot among the addresses holding the most, preferring idle slots.
 
         If `has_grace` exempts all their slots, return any address's oldest idle slot without grace, or else None.
         """

@@ -1,1 +1,1 @@
-"""The HTTP routes: REST, health, the fleet's page, and the OpenAPI and AsyncAPI documents."""
+"""HTTP routes: the REST API, health checks, the web page, and the OpenAPI and AsyncAPI documents."""

@@ -1,4 +1,4 @@
-"""The routes of the API documents: `/openapi.json` for HTTP, and `/asyncapi.json` for the WebSocket."""
+"""Routes for the API specifications: `/openapi.json` for HTTP and `/asyncapi.json` for the WebSocket."""
 
 from collections.abc import Callable
 from functools import cache
@@ -14,14 +14,14 @@ from helios_gateway.http.asyncapi import (
 from helios_gateway.http.openapi import ASYNCAPI_PATH, OPENAPI_PATH, openapi_document
 
 VERSION: Final = "1.0.0"
-"""This is the version of the API, not of the program. A new major version requires changes in clients."""
+"""API version, independent of the application version. A new major version requires client changes."""
 
 
 def add_document_routes(router: web.UrlDispatcher, *, is_simulated: bool) -> None:
     """Add `/openapi.json` and `/asyncapi.json`. They need no token, because nothing in them is confidential."""
 
     async def openapi(request: web.Request) -> web.StreamResponse:
-        """Send the document with the paths that this cluster has: a real one has none below `/admin`."""
+        """Serve the OpenAPI document, filtered to this cluster's routes. Real clusters have no `/admin` routes."""
         prefix = request.rel_url.path_safe.removesuffix(OPENAPI_PATH)
         served = {resource.canonical for resource in request.app.router.resources()}
         document = _document(openapi_document, is_simulated=is_simulated)
@@ -40,7 +40,7 @@ def add_document_routes(router: web.UrlDispatcher, *, is_simulated: bool) -> Non
 
 
 def _prefix(request: web.Request, path: str) -> str:
-    """Return what comes before `path` in the URL: the path of one of several clusters, or nothing."""
+    """Return the cluster prefix that precedes `path` in the request URL, or "" if there is none."""
     return request.rel_url.raw_path.removesuffix(path)
 
 

@@ -1,4 +1,4 @@
-"""Fault injection into a simulated cluster. A gateway for a real cluster does not load this module."""
+"""Fault injection route for simulated clusters. Not imported when serving a real cluster."""
 
 import re
 from typing import Any, Final
@@ -21,9 +21,9 @@ _UNKNOWN_FIELD: Final = re.compile(r"contains unknown field `([^`]+)`")
 
 
 def add_fault_route(router: web.UrlDispatcher, cluster: SimulatedCluster, access: AccessPolicy, body_s: float) -> None:
-    """Add the route for fault injection, for admins on this machine. Errors are `{"ok":false,"field":…,"error":…}`.
+    """Add the fault injection route, which is restricted to local admins.
 
-    `body_s` is the time limit for a request's body.
+    `body_s` is the request body timeout. Errors have the form `{"ok":false,"field":…,"error":…}`.
     """
 
     async def apply(request: web.Request) -> web.StreamResponse:
@@ -52,7 +52,7 @@ def _fault_error(field: str, reason: str) -> web.Response:
 
 
 def _field_and_reason(text: str) -> tuple[str, str]:
-    """Split an error message of msgspec into the invalid field, "" for the whole body, and the reason."""
+    """Split a msgspec error message into the invalid field ("" for the whole body) and the reason."""
     missing = _MISSING_FIELD.search(text)
     if missing is not None:
         return missing[1], "a required field is missing"

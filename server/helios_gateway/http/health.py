@@ -1,4 +1,4 @@
-"""Health checks for probes (`/healthz` and `/readyz`, without a token) and metrics for Prometheus (`/metrics`)."""
+"""Routes for unauthenticated health probes (`/healthz`, `/readyz`) and Prometheus metrics (`/metrics`)."""
 
 import asyncio
 import math
@@ -19,20 +19,20 @@ HEALTH_PATH: Final = "/healthz"
 READY_PATH: Final = "/readyz"
 METRICS_PATH: Final = "/metrics"
 PROBE_PATHS: Final = frozenset({HEALTH_PATH, READY_PATH})
-"""These accept any host name, because a probe may use any. Only those who can watch get names and reasons."""
+"""Paths exempt from the Host check, since probes may use any host name. Details require monitoring access."""
 STALL_TIMEOUT_S: Final = 2.0
-"""If the cluster's time has not advanced for this long, the gateway is not healthy."""
+"""Time without a cluster tick after which the gateway is considered unhealthy."""
 
 
 class GatewayHealth:
-    """Decides whether the gateway is alive and ready. A subclass can add checks.
+    """Liveness and readiness checks for the gateway. Subclasses can add more checks.
 
     Args:
         clusters: The served clusters by name. The gateway is ready only if each has a running node.
 
     Attributes:
-        is_draining: The owner sets it when the gateway begins to stop. The gateway is then not ready.
-        has_failed: The owner sets it when a task has failed. The gateway is then neither alive nor ready.
+        is_draining: Set by the owner when shutdown starts. The gateway is then not ready.
+        has_failed: Set by the owner when a task has failed. The gateway is then neither alive nor ready.
     """
 
     def __init__(self, clusters: Mapping[str, ClusterBackend]) -> None:
@@ -41,7 +41,7 @@ class GatewayHealth:
         self.has_failed = False
 
     def is_alive(self) -> bool:
-        """Return False if `has_failed`, or if a cluster has not ticked for `STALL_TIMEOUT_S`.
+        """Return whether no task has failed and every cluster has ticked within `STALL_TIMEOUT_S`.
 
         A paused simulation still ticks. Call this in the event loop.
         """
@@ -53,7 +53,7 @@ class GatewayHealth:
 
         Args:
             _excluded: For subclasses: the names of the checks to ignore.
-            _has_details: For subclasses: whether the lines can contain names and addresses.
+            _has_details: For subclasses: whether the lines may contain names and addresses.
         """
         reason = self._why_not_serving()
         if not reason and not all(
@@ -67,7 +67,7 @@ class GatewayHealth:
         return self.report()[0]
 
     def metrics(self) -> Iterable["Metric"]:
-        """Return additional Prometheus metric families for `/metrics`: none, unless a subclass overrides this."""
+        """Return additional Prometheus metric families for `/metrics`. Empty by default."""
         return ()
 
     def _why_not_serving(self) -> str:

@@ -1,6 +1,6 @@
-"""The OpenAPI 3.1 document of the HTTP API, created from the types of the request and response bodies.
+"""Generate the OpenAPI 3.1 document for the HTTP API from its request and response types.
 
-The protocol has no types for responses that our own client does not read, so they are declared here.
+Responses that our own client never reads have no type in `helios_protocol`, so they are declared here.
 """
 
 import re
@@ -67,7 +67,7 @@ Origin is not allowed, and 405 for another method."""
 
 
 def components_of(kinds: Iterable[Any]) -> dict[str, Schema]:
-    """Return the schemas of the given types, and of all types that they contain, by name."""
+    """Return the schemas for the given types and all nested types, keyed by name."""
     _, components = msgspec.json.schema_components(tuple(kinds), ref_template=_REFERENCE)
     return {name: _schema_as_sent(schema) for name, schema in components.items()}
 
@@ -95,41 +95,41 @@ def _schema_as_sent(schema: Schema) -> Schema:
 
 
 def _without_null(schema: Schema) -> Schema:
-    """Remove null from a property. The types of the protocol use None for "unknown", and such a field is never sent."""
+    """Remove null from a property schema. Protocol types use None for "unknown", and such fields are omitted."""
     if schema.get("default", "") is not None:
-        # WORKAROUND(msgspec 0.23): it leaves the default as a tuple, which validators do not accept as an array.
-        # Remove this when it returns a list.
+        # WORKAROUND(msgspec 0.23): the default is left as a tuple, which validators do not accept as an array.
+        # Remove this when msgspec returns a list.
         return {**schema, "default": []} if schema.get("default") == () else schema
     kinds = [kind for kind in schema["anyOf"] if kind != _NULL]
     return kinds[0] if len(kinds) == 1 else {"anyOf": kinds}
 
 
 def _public_description(docstring: str) -> str:
-    """Remove Python's field names and references to the project's documentation, which API clients do not have."""
+    """Strip the Attributes section and internal doc references from a docstring, for use as an API description."""
     return " ".join(_INTERNAL_REFERENCE.sub("", docstring.partition("Attributes:")[0]).split())
 
 
 class OkResponse(Struct, frozen=True):
-    """The request succeeded."""
+    """Response to a successful request."""
 
     ok: bool
 
 
 class RevokeResponse(Struct, frozen=True):
-    """The request succeeded, and revoked `logins` logins."""
+    """Response to a successful revocation. `logins` is the number of revoked sessions."""
 
     ok: bool
     logins: int
 
 
 class LoginErrorResponse(Struct, frozen=True):
-    """The login failed, and `error` is the reason."""
+    """Response to a failed login. `error` gives the reason."""
 
     error: str
 
 
 class FaultErrorResponse(Struct, frozen=True):
-    """The fault could not be injected. `field` is the invalid field, "" for the whole body; `error` is the reason."""
+    """Response to a rejected fault. `field` is the invalid field ("" for the whole body); `error` gives the reason."""
 
     ok: bool
     field: str
@@ -137,20 +137,20 @@ class FaultErrorResponse(Struct, frozen=True):
 
 
 class NamedCluster(Struct, frozen=True):
-    """A cluster. `path` comes before its paths in this document."""
+    """A served cluster. `path` is its URL prefix for the paths in this document."""
 
     name: str
     path: str
 
 
 class ClusterNames(Struct, frozen=True):
-    """All clusters of the gateway."""
+    """The list of clusters served by the gateway."""
 
     clusters: tuple[NamedCluster, ...]
 
 
 class NodeStatus(Struct, frozen=True):
-    """One node's view of the cluster, in the nested form of the Go gateway. `uptime` is a Go duration."""
+    """One node's view of the cluster, in the Go gateway's nested format. `uptime` is a Go duration."""
 
     node: StatusNode
     leader: StatusLeader
@@ -163,11 +163,11 @@ class NodeStatus(Struct, frozen=True):
 
 
 class LatencyReport(Struct, frozen=True):
-    """Latency of the node's RPCs: in total, and per peer.
+    """The node's RPC latency, aggregated and per peer.
 
     Attributes:
         aggregated: The statistics over all peers.
-        peers: The latency by the peer's node ID.
+        peers: The per-peer latency, keyed by node ID.
     """
 
     aggregated: Stats
@@ -177,15 +177,15 @@ class LatencyReport(Struct, frozen=True):
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """One operation of the HTTP API.
+    """Description of an HTTP API operation.
 
     Attributes:
         paths: The paths at which the operation is available.
         method: The HTTP method, in lower case.
-        summary: One line about what the operation does.
+        summary: A one-line description.
         response: The type of a successful response; `str` for plain text, None to describe no body.
-        body: The type of the request's JSON body; None if there is none.
-        security: The accepted security schemes, in which "" stands for no token. Empty for a public operation.
+        body: The type of the request's JSON body, or None if there is none.
+        security: The accepted security schemes, where "" means no token. Empty for a public operation.
         query: The description of each query parameter, by name.
         errors: The description of each error, by HTTP status.
         error_types: The type of an error's JSON body, by HTTP status. Other errors are plain text.
@@ -302,7 +302,7 @@ OPERATIONS: Final = (
     Operation((OPENAPI_PATH,), "get", "This document", dict[str, Any], security=()),
     Operation((ASYNCAPI_PATH,), "get", "The AsyncAPI document of the WebSocket", dict[str, Any], security=()),
 )
-"""The operations are in the order in which a client needs them."""
+"""HTTP API operations, in the order a client would use them."""
 
 
 def _fault_operation() -> Operation:

@@ -1,4 +1,4 @@
-"""The web page at `/`, for users without the desktop app: plain files without a build step."""
+"""Routes for the static web page at `/`, for users without the desktop app. The page has no build step."""
 
 from collections.abc import Mapping
 from importlib.resources import files
@@ -18,7 +18,7 @@ PAGE_FILES: Final = {
     "/page/icon.svg": ("page/icon.svg", "image/svg+xml"),
 }
 _HEADERS: Final = {
-    # Nothing from other servers, and no code or style within the page.
+    # Forbid third-party resources and inline scripts or styles.
     "Content-Security-Policy": (
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
         "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
@@ -30,9 +30,9 @@ _HEADERS: Final = {
 
 
 def add_page_routes(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapping[str, str]) -> None:
-    """Add the page, which needs no token, and the list of clusters, for users who can watch them.
+    """Add routes for the public web page and for the cluster list, which requires monitoring access.
 
-    `paths` has the path prefix of each cluster, by name. The name "" is listed as "Demo".
+    `paths` maps cluster names to path prefixes. The name "" is listed as "Demo".
     """
     clusters = [{"name": name or "Demo", "path": path} for name, path in paths.items()]
 

@@ -1,4 +1,4 @@
-"""Decides when each request for a part of a recording is served. Creating a part is CPU-intensive."""
+"""Fair scheduling of recording downloads, whose files are CPU-intensive to create."""
 
 import asyncio
 from collections import Counter
@@ -10,23 +10,23 @@ from weakref import WeakValueDictionary
 MAX_PER_LOGIN: Final = 4
 MAX_PER_USER: Final = 16
 MAX_REQUESTS: Final = 64
-"""These limits count requests until their response is sent, because each has a temporary file."""
+"""Concurrent request limits. A request counts until its response is sent, because it holds a temporary file."""
 WAIT_S: Final = 45.0
-"""This is less than the 60 s for which reverse proxies wait by default."""
+"""Maximum wait in the queue. Shorter than the default 60 s timeout of reverse proxies."""
 TURN_S: Final = 10.0
-"""If a part takes longer, the next one is created meanwhile."""
+"""Maximum length of a turn, after which the next request starts concurrently."""
 _MAX_PER_CLUSTER: Final = 2
-"""This many parts of one cluster can be created at once. If its disk hangs, each of them blocks a thread."""
+"""Maximum number of files created concurrently per cluster. If the disk hangs, each one blocks a thread."""
 
 
 class QueueFullError(Exception):
-    """The request cannot be served now, and should be repeated. The text is for the client."""
+    """Raised when a request cannot be served now and should be retried. The message is sent to the client."""
 
 
 class RecordingQueue:
-    """Schedules the requests for parts of recordings fairly: users take turns, and so do the logins of each user.
+    """Fair queue for recording downloads: round-robin across users, and across each user's sessions.
 
-    A request stays within `admitted` until its response is sent, and within `turn` while its file is created.
+    A request holds `admitted` until its response is sent, and `turn` while its file is being created.
     """
 
     def __init__(self) -> None:
@@ -35,14 +35,14 @@ class RecordingQueue:
 
     @contextmanager
     def admitted(self, username: str, sid: str) -> Iterator[None]:
-        """Count a request for a recording as in progress within the `with` block. Never waits.
+        """Count a download as in progress for the duration of the `with` block. Never waits.
 
         Args:
             username: The user who sent the request.
-            sid: The id of the login session.
+            sid: The login session ID.
 
         Raises:
-            QueueFullError: The session, the user or all users together have too many requests in progress.
+            QueueFullError: The per-session, per-user or global request limit was reached.
         """
         with (
             self._counted((username, sid), MAX_PER_LOGIN, "This login is fetching too many parts at once"),
@@ -53,20 +53,20 @@ class RecordingQueue:
 
     @asynccontextmanager
     async def turn(self, username: str, sid: str, cluster: str) -> AsyncIterator[None]:
-        """Wait until a request can create its part of a recording, and hold the turn for at most `TURN_S`.
+        """Wait for the request's turn to create its file, and hold the turn for at most `TURN_S`.
 
         Args:
             username: The user who sent the request.
-            sid: The id of the login session.
-            cluster: Any text that identifies the cluster.
+            sid: The login session ID.
+            cluster: Any string that identifies the cluster.
 
         Raises:
-            QueueFullError: The wait exceeded `WAIT_S`, or too many parts of this cluster are still being created.
+            QueueFullError: The wait exceeded `WAIT_S`, or too many files for this cluster are still being created.
         """
         with ExitStack() as held:
             try:
                 async with asyncio.timeout(WAIT_S):
-                    # Locks are first in, first out, and only one request per user waits for the last one.
+                    # Locks are FIFO, and only one request per user waits for the global lock.
                     for key in ((username, sid), (username,), ()):
                         lock = self._locks.setdefault(key, asyncio.Lock())
                         await lock.acquire()

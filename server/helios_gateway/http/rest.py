@@ -37,7 +37,7 @@ REVOKE_PATH: Final = "/api/admin/revoke"
 FAULTS_PATH: Final = "/api/demo/faults"
 CLUSTERS_PATH: Final = "/api/clusters"
 _MAX_CHUNKS: Final = 256
-"""Parsing a chunk of one byte takes as long as parsing a large one."""
+"""Maximum number of chunks in a request body. A one-byte chunk costs as much to parse as a large one."""
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
 _TIME: Final = re.compile(r"[0-9]{1,19}", re.ASCII)
@@ -45,11 +45,11 @@ _CHUNK_BYTES: Final = 64 * 1024
 _CREATE_S: Final = 120.0
 _SEND_S: Final = 600.0
 _STALLED_S: Final = 30.0
-"""These are the time limits for creating a part of a recording, for sending it, and for sending one chunk of it."""
+"""Timeouts for creating a recording download, sending the whole file, and sending a single chunk."""
 
 
 class RevokeRequest(msgspec.Struct, frozen=True, gc=False, forbid_unknown_fields=True):
-    """Revoke the logins of one user, or of all users. Exactly one field must be set."""
+    """Request to revoke the sessions of one user or all users. Exactly one field must be set."""
 
     username: str | None = None
     all: bool = False
@@ -58,11 +58,11 @@ class RevokeRequest(msgspec.Struct, frozen=True, gc=False, forbid_unknown_fields
 class LoginRoutes:
     """The routes for login, refresh, logout and revocation.
 
-    A logout ends only its own login; revocation is for admins.
+    Logout only ends the caller's own session. Revocation requires the admin role.
 
     Args:
-        access: Has the sessions, and finds the address of each client.
-        client_limits: The login throttle, and the time limit for a request's body.
+        access: Provides the auth service and resolves client addresses.
+        client_limits: Provides the login throttle and the request body timeout.
     """
 
     def __init__(self, access: AccessPolicy, client_limits: ClientLimits) -> None:
@@ -72,7 +72,7 @@ class LoginRoutes:
         self._body_s = client_limits.limits.body_s
 
     def add_to(self, router: web.UrlDispatcher) -> None:
-        """Register the routes. Login and logout have the documented path and that of the Go gateway."""
+        """Register the routes. Login and logout are served at both the documented path and the Go gateway's path."""
         for path in LOGIN_PATHS:
             router.add_post(path, self._log_in)
         router.add_post(REFRESH_PATH, self._refresh)
@@ -132,14 +132,14 @@ class LoginRoutes:
 
 
 async def read_body(request: web.Request, timeout_s: float) -> bytes:
-    """Return the body of a request.
+    """Read the request body, enforcing size and time limits.
 
     The client gets 408 if the body does not arrive in time, 413 if it is too large or has too many chunks, and 400 if
     it is not valid. These responses close the connection.
     """
     if not request.body_exists:
-        # WORKAROUND(aiohttp 3.14): it shares one reader for all empty bodies, whose chunks end only the first time.
-        # Remove this case when they end every time.
+        # WORKAROUND(aiohttp 3.14): all empty bodies share one reader, whose chunk iterator only terminates once.
+        # Remove this case when it terminates every time.
         return b""
 
     body = bytearray()
@@ -163,7 +163,7 @@ async def read_body(request: web.Request, timeout_s: float) -> bytes:
 def add_recording_route(
     router: web.UrlDispatcher, cluster: ClusterBackend, access: AccessPolicy, queue: RecordingQueue
 ) -> None:
-    """Add the route that sends a time range of a cluster's recording to users who can watch the cluster.
+    """Add the route for downloading a time range of a cluster's recording. Requires monitoring access.
 
     If nothing was recorded in the range, the response is 204. All recording routes of a port share `queue`.
     """
@@ -197,7 +197,7 @@ def add_recording_route(
 
 
 async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
-    """Send the whole file, which can be deleted afterwards. A client that does not read it is disconnected."""
+    """Stream a file to the client, disconnecting it if it stops reading. The file can be deleted afterwards."""
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/vnd.sqlite3"})
     with path.open("rb") as file, suppress(ConnectionError):
         response.content_length = os.fstat(file.fileno()).st_size
@@ -214,9 +214,9 @@ async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
 
 
 def add_admin_routes(router: web.UrlDispatcher, cluster: ClusterBackend, access: AccessPolicy, port_node: str) -> None:
-    """Add the routes under `/admin` (wire.md §5), if the cluster offers them.
+    """Add the routes under `/admin` (wire.md §5), if the cluster supports them.
 
-    `port_node` is the node for requests without `?node=`; "" for the main node.
+    `port_node` is the node for requests without `?node=`, or "" for the main node.
     """
     if (read := cluster.admin) is None:
         return

@@ -1,1 +1,1 @@
-"""The gateway's own metrics, and its verdicts, for Prometheus."""
+"""Prometheus metrics for the gateway itself and for cluster health."""

@@ -1,4 +1,4 @@
-"""Counters of the gateway: plain numbers, so that counting a message costs little. `/metrics` exposes them."""
+"""Gateway counters for `/metrics`, stored as plain numbers to keep the per-message overhead low."""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 LoginOutcome = Literal["ok", "wrong", "disabled", "limited", "busy", "reused"]
-"""Reused: a refresh token was used a second time."""
+"""Result of a login attempt. "reused" means that a refresh token was used twice."""
 RejectionReason = Literal[
     "token",
     "role",
@@ -26,21 +26,21 @@ RejectionReason = Literal[
 ]
 AbuseReason = Literal["message_rate", "message_size", "subscribe_rate", "malformed"]
 ResumeOutcome = Literal["whole", "gone", "other_boot"]
-"""Gone: the missed messages are no longer in the buffer."""
+"""Result of a resume request. "gone" means that the missed messages are no longer buffered."""
 
 
 @dataclass(slots=True)
 class Metrics:
-    """Counters since the start of the gateway.
+    """Cumulative counters since the gateway started.
 
     Attributes:
         logins: Login attempts, by `LoginOutcome`.
         refused: Rejected connections and requests, by `RejectionReason`.
-        abused: Violations of limits on open sockets, by `AbuseReason`.
+        abused: Limit violations on open sockets, by `AbuseReason`.
         closed: Sockets that the gateway closed, by close code.
         resumed: Sockets that asked for missed messages, by `ResumeOutcome`.
         published: Messages by type. Each counts once, however many clients receive it.
-        delivered: Messages put into the queues of clients.
+        delivered: Messages queued for clients.
         lost: Messages that were dropped for slow clients, and reported to them.
         bytes_out: The size of the `delivered` messages, without frame headers and TLS.
     """
@@ -61,7 +61,7 @@ class Gauges:
     """Current values for `/metrics`.
 
     Attributes:
-        sockets: The number of open sockets, by the node that they watch (`CLUSTER/NODE` with several clusters).
+        sockets: The number of open sockets, by monitored node (`CLUSTER/NODE` with several clusters).
         connections: The number of open connections of any kind.
         running: Whether each simulated node is running, with keys as in `sockets`.
         is_ready: Whether `/readyz` reports success.

@@ -1,7 +1,6 @@
-"""The metrics in Prometheus's text format and in OpenMetrics.
+"""Render the gateway's metrics in the Prometheus text format or OpenMetrics.
 
-The first request to `/metrics` imports this module, because most gateways never get one and prometheus-client loads
-slowly.
+Imported lazily on the first scrape, because prometheus-client is slow to import and most gateways are never scraped.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -18,12 +17,12 @@ from helios_gateway.metrics.counters import AbuseReason, Gauges, LoginOutcome, M
 
 @dataclass
 class Exposition(Collector):
-    """The response to one request for `/metrics`.
+    """Prometheus collector for a single `/metrics` scrape.
 
     Attributes:
         metrics: The gateway's counters.
         gauges: The current values.
-        further: Additional metric families, such as the verdicts about clusters.
+        further: Additional metric families, such as cluster health.
     """
 
     metrics: Metrics
@@ -87,7 +86,7 @@ def _counter_by_label(
 ) -> Metric:
     """Return a counter with one series per label value.
 
-    The values of the type `labels` exist from the start with 0: otherwise `rate()` would miss the first increment.
+    Each value of the Literal type `labels` is initialized to 0, so that `rate()` does not miss the first increment.
     """
     family = CounterMetricFamily(f"helios_gateway_{name}", description, labels=[label])
     for value, count in (dict.fromkeys(get_args(labels), 0) | dict(counts)).items():

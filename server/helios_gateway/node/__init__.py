@@ -1,1 +1,1 @@
-"""The parts of `NodeGateway`, which is a guest in the process of someone else's Raft node."""
+"""Internals of `NodeGateway`, which runs embedded in the process of a third-party Raft node."""

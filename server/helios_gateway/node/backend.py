@@ -1,4 +1,4 @@
-"""One real node as a `ClusterBackend`."""
+"""`ClusterBackend` adapter for a single user-provided node."""
 
 import asyncio
 import logging
@@ -16,11 +16,11 @@ _log = logging.getLogger(__name__)
 
 
 class NodeBackend:
-    """Implements `ClusterBackend` with the caller's functions. A node reports for itself, so it is the only member.
+    """`ClusterBackend` backed by user callbacks. The node only reports on itself, so it is the only member.
 
     Args:
-        functions: For "status", "latency" and "uptime", the function that returns the message's `data`.
-        converter: Checks what they return.
+        functions: Maps "status", "latency" and "uptime" to callbacks that return the message's `data`.
+        converter: Validates and converts the callback results.
     """
 
     description = "one node"
@@ -41,7 +41,10 @@ class NodeBackend:
         self._listener: Callable[[Notice], None] = lambda _notice: None
 
     async def check_functions(self) -> None:
-        """Raise `WrongKeyError` now, instead of logging it later. A node that is not ready yet may fail otherwise."""
+        """Run each callback once, so that a `WrongKeyError` is raised at startup instead of logged later.
+
+        Other errors are ignored, since the node may not be ready yet.
+        """
         for outcome in await asyncio.gather(*(calls.outcome() for calls in self._calls.values())):
             if isinstance(outcome, WrongKeyError):
                 raise outcome
@@ -75,13 +78,13 @@ class NodeBackend:
             return
         self._failing.add(message_type)
         _log.error("the %s function failed; this is not logged again until it has worked", message_type, exc_info=error)
-        # Clients do not get the text of the exception, which could contain a secret.
+        # Do not send the exception text to clients, since it may contain secrets.
         if "status" not in self._failing:
             self.publish(ServerError(f"Failed to retrieve {message_type}"))
 
     @property
     def last_tick_s(self) -> float:
-        """The present time of the loop: there is no task that could stall."""
+        """The current loop time, since this backend has no task that could stall."""
         return asyncio.get_running_loop().time()
 
     async def run(self) -> None:
@@ -89,7 +92,7 @@ class NodeBackend:
         await asyncio.Future()
 
     def main_node(self) -> str:
-        """Return the name from the last status; "" before the first."""
+        """Return the node name from the latest status, or "" if there is none yet."""
         return self._name
 
     def members(self) -> tuple[str, ...]:
@@ -97,21 +100,21 @@ class NodeBackend:
         return (self._name,) if self._name else ()
 
     def is_running(self, _node: str, /) -> bool:
-        """Return True: a failed status does not prove that the process has ended."""
+        """Return True, since a failed status callback does not imply that the process has exited."""
         return True
 
     def listen(self, listener: Callable[[Notice], None]) -> None:
-        """Replace the receiver of published messages."""
+        """Set the listener for published messages, replacing any previous listener."""
         self._listener = listener
 
     def status(self, _node: str, /) -> Status | ServerError:
-        """Return the status of the last refresh, or the guide's error if that failed."""
+        """Return the status from the last refresh, or the protocol's standard error if the refresh failed."""
         return self._bodies.get("status") or ServerError(NO_STATUS.error)
 
     def latency(self, _node: str, /) -> Latency | None:
-        """Return the latency of the last refresh, if any."""
+        """Return the latency from the last refresh, if any."""
         return self._bodies.get("latency")
 
     def uptime(self, _node: str, /) -> Uptime | None:
-        """Return the uptime of the last refresh, if any."""
+        """Return the uptime from the last refresh, if any."""
         return self._bodies.get("uptime")

@@ -1,4 +1,4 @@
-"""Calls a function that may never return."""
+"""Run a potentially blocking callback in a daemon thread, one call at a time."""
 
 import asyncio
 import threading
@@ -11,13 +11,13 @@ from typing import Any, Final
 from helios_system.timeouts import wait_at_most
 
 TIME_LIMIT_S: Final = 2.0
-"""This leaves room for a request with a timeout of 1 s, and is well below the period of the status."""
+"""Callback timeout. Allows for a request with a 1 s timeout, and is well below the status interval."""
 
 
 class CallbackRunner:
-    """Runs at most one call of a function at a time, in a daemon thread.
+    """Runner that calls a function in a daemon thread, one call at a time.
 
-    An executor would not do: Python waits for its threads at the exit, so a call that hangs would keep the process.
+    An executor is unsuitable: Python joins its threads at exit, so a hung call would keep the process alive.
     """
 
     def __init__(self, function: Callable[[], Any], thread_name: str) -> None:
@@ -27,10 +27,10 @@ class CallbackRunner:
         self._deadline_s = 0.0
 
     async def outcome(self) -> Any:
-        """Call the function, or join the call that is running.
+        """Call the function, or wait for the call already in progress.
 
         Returns:
-            Its result, or the exception that it raised. After `TIME_LIMIT_S`, a `TimeoutError`; a later result is
+            The return value or the raised exception. After `TIME_LIMIT_S`, a `TimeoutError`; a later result is
             discarded, because it would be stale.
         """
         running = self._running
@@ -38,7 +38,7 @@ class CallbackRunner:
             running = Future()
             try:
                 threading.Thread(target=self._call, args=(running,), name=self._thread_name, daemon=True).start()
-            except RuntimeError as error:  # the process is ending, or has too many threads
+            except RuntimeError as error:  # the process is exiting, or has too many threads
                 return error
             self._running = running
             self._deadline_s = time.monotonic() + TIME_LIMIT_S
@@ -59,6 +59,6 @@ class CallbackRunner:
 
 
 def _wake(loop: asyncio.AbstractEventLoop, done: asyncio.Event) -> None:
-    # `asyncio.wrap_future` would log an error if the gateway has ended meanwhile.
+    # `asyncio.wrap_future` would log an error if the gateway has already stopped.
     with suppress(RuntimeError):
         loop.call_soon_threadsafe(done.set)

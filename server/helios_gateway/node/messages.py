@@ -1,7 +1,7 @@
-"""Turns what a node supplies into the messages of the guide.
+"""Validate user-supplied node data and convert it to Helios protocol messages.
 
-A wrong key is a mistake in the caller's code, which the first run shows, so it raises. A wrong value can first occur in
-production, so it is converted, or else logged and skipped.
+Invalid keys are programming errors that show up on the first run, so they raise. Invalid values may first appear in
+production, so they are coerced if possible, and otherwise logged and skipped.
 """
 
 import logging
@@ -44,17 +44,17 @@ _log = logging.getLogger(__name__)
 
 
 class WrongKeyError(ValueError):
-    """The data does not have the keys of the guide."""
+    """Raised when message data has unknown or missing keys."""
 
 
 class Converter:
-    """Converts the messages of one node. It can be used from any thread."""
+    """Thread-safe converter from a node's data to protocol message bodies."""
 
     def __init__(self) -> None:
         self._skipped: set[str] = set()
 
     def body(self, message_type: str, data: object) -> Any:
-        """Return the body to send for the `data` of a message; None if nothing of it can be sent.
+        """Convert a message's `data` to a protocol body, or return None if none of it can be sent.
 
         Raises:
             WrongKeyError: A key is unknown or missing.
@@ -63,7 +63,7 @@ class Converter:
         return self._or_none(convert, message_type, data)
 
     def log_skipped(self, what: str, reason: object) -> None:
-        """Log that something, such as "snapshot", is not sent, unless that was logged before."""
+        """Warn that an item, such as "snapshot", was skipped. Each item is logged only once."""
         if what not in self._skipped and len(self._skipped) < MAX_METRICS:
             self._skipped.add(what)
             _log.warning("skipped %s: %s. This is logged only once", what, reason)
@@ -73,7 +73,7 @@ class Converter:
             return convert(what, data)
         except WrongKeyError:
             raise
-        except Exception as error:  # noqa: BLE001 - the methods of the caller's objects can raise anything
+        except Exception as error:  # noqa: BLE001 - user-supplied objects can raise anything
             self.log_skipped(what, error)
             return None
 
@@ -81,7 +81,7 @@ class Converter:
         keys = keys_of(what)
         fields = _fields(data, what, keys.required, keys.optional)
         aggregated = self._convert_each(_stats, what, fields["aggregated"])
-        # Without a time of the last contact, clients keep detecting a dead node by its gateway's silence.
+        # Omit the last contact time, so that clients still detect a dead node by its gateway going silent.
         peers = {
             name: PeerLatency(name, append_entries=stats, aggregated=stats)
             for name, stats in self._convert_each(_peer_stats, what, fields.get("peers")).items()
@@ -106,7 +106,7 @@ class Converter:
         return metrics or None
 
     def _entries(self, name: str, given: object) -> dict[str, Any]:
-        """Return the entries of a message for one metric, or for a list of metrics with different labels."""
+        """Return the message entries for one metric, or for a list of metrics with different labels."""
         items = given[:MAX_METRICS] if isinstance(given, list | tuple) else [given]
         converted = (self._or_none(_metric, f"metric {name!r}", item) for item in items if item is not None)
 
@@ -116,7 +116,7 @@ class Converter:
             if "value" in metric or "count" in metric:
                 series.append(metric)
             else:
-                # Without a deletion, clients would go on showing the last value of a gauge that became NaN.
+                # Without a deletion, clients would keep showing the last value of a gauge that became NaN.
                 entries[labelled_name(name, metric.get("labels"))] = None
 
         if series:
@@ -131,7 +131,7 @@ def _flat_body(message_type: str, data: object) -> Body:
 
     if message_type == "status":
         fields["leader"] = "" if fields["leader"] is None else fields["leader"]
-    # Many implementations of Raft number their nodes.
+    # Many Raft implementations use numeric node IDs.
     fields |= {key: _as_names(fields[key]) for key in ("node_id", "leader", "peer_id", "peers") if key in fields}
     _check_values(fields, keys.nullable)
     return msgspec.convert(fields, MESSAGE_TYPES[message_type].body, strict=False)
@@ -175,7 +175,7 @@ def _mapping(data: object, what: str) -> dict[str, object]:
 
 
 def _fields(data: object, what: str, required: Collection[str], optional: Collection[str] = ()) -> dict[str, Any]:
-    """Return a mapping with plain values. Raises `WrongKeyError` unless it has these keys."""
+    """Return the mapping with its values converted to JSON types. Raises `WrongKeyError` on unknown or missing keys."""
     given = _mapping(data, what)
     known = dict.fromkeys((*required, *optional))
     problems = [f"`{key}` is unknown" for key in given if key not in known]
@@ -186,8 +186,11 @@ def _fields(data: object, what: str, required: Collection[str], optional: Collec
 
 
 def _plain(value: object) -> Any:
-    """Return a JSON value within the protocol's limits. A number that is not finite becomes None, or leaves a list."""
-    if hasattr(value, "tolist"):  # the numbers and arrays of numpy
+    """Convert a value to JSON types within the protocol's limits.
+
+    Non-finite numbers become None, or are dropped from lists.
+    """
+    if hasattr(value, "tolist"):  # numpy scalars and arrays
         value = value.tolist()
     match value:
         case None:
@@ -215,7 +218,7 @@ def _text(value: object) -> str:
 
 
 def _check_values(fields: Mapping[str, object], nullable: Collection[str]) -> None:
-    """Refuse what our own reader would accept from a server, but the guide's clients might not."""
+    """Reject values that our own parser tolerates but other Helios clients might not."""
     for key, value in fields.items():
         if value is None and key not in nullable:
             raise ValueError(f"`{key}` cannot be None, NaN or infinite")

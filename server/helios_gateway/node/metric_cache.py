@@ -1,4 +1,4 @@
-"""The present value of each metric of a node, for clients that have missed its last change."""
+"""Cache the latest value of each metric for clients that missed an update."""
 
 import threading
 from collections.abc import Mapping
@@ -8,7 +8,7 @@ from helios_protocol.messages import MAX_METRICS, labelled_name
 
 
 class MetricCache:
-    """Keeps up to `MAX_METRICS` series, each with its name and labels, as a client does. It is thread-safe."""
+    """Thread-safe cache of up to `MAX_METRICS` series, keyed by name and labels as in a client."""
 
     def __init__(self) -> None:
         self._lock = threading.RLock()  # a signal handler may publish too
@@ -16,7 +16,7 @@ class MetricCache:
         self._count = 0
 
     def update(self, changed: Mapping[str, Any]) -> bool:
-        """Apply the `data` of a `custom_metrics` message, and return whether there was room for all of it."""
+        """Apply the `data` of a `custom_metrics` message, and return whether all of its series fit in the cache."""
         with self._lock:
             has_room = True
             for name, value in changed.items():
@@ -37,7 +37,7 @@ class MetricCache:
         return {name: series if len(series) > 1 else series[0] for name, series in lists.items()}
 
     def _delete(self, name: str) -> None:
-        """Delete all series of a name, or only one if the name has labels."""
+        """Delete all series with this name, or a single series if the name includes labels."""
         self._count -= len(self._series.pop(name, ()))
 
         family = name.partition("{")[0]

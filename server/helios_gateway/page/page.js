@@ -1,4 +1,4 @@
-// Shows one cluster of this gateway. Everything that comes over the network is inserted as text, never as HTML.
+// Web status page for one of the gateway's clusters. Network data is always inserted as text, never as HTML.
 
 const $ = (id) => document.getElementById(id);
 const PATHS = {
@@ -11,7 +11,7 @@ const LOST = ["unreachable", "partitioned"];
 const REFRESH = "helios-refresh-token";
 const TIME = { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", second: "2-digit", hour12: false };
 const FORBIDDEN = "This account is not allowed to watch this server's clusters.";
-// The gateway sends an overview every second. This also limits an attempt to connect, and each request.
+// Idle timeout (the gateway sends an overview every second). Also applies to connection attempts and requests.
 const TIMEOUT_MS = 10_000;
 
 let token = "";
@@ -19,15 +19,15 @@ let socket = null;
 let overview = null;
 let failures = 0;
 let retry = 0;
-// Counts the connections that were given up, so that a late response to one of them is ignored.
+// Incremented on each disconnect, so that late responses for an abandoned connection are ignored.
 let epoch = 0;
-// When the last overview arrived, and when the socket last made progress. `Date` advances while the machine sleeps.
+// Times of the last overview and the last socket activity. `Date` keeps advancing while the system is suspended.
 let dataAt = 0;
 let aliveAt = 0;
 // Whether the advice is expanded, for each incident that the user has clicked on.
 const expanded = new Map();
 
-// Throws an error with `status` if the gateway refuses the request, and one without if it does not respond.
+// Fetch JSON. Throws an error that has `status` if the gateway rejects the request, and no `status` if it does not respond.
 async function request(path, options) {
   const response = await fetch(path, { ...options, cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS) });
   if (!response.ok) {
@@ -50,7 +50,7 @@ function listClusters() {
 
 function accept(login) {
   token = login.token;
-  // It lives as long as this tab, and can be used once.
+  // The refresh token is single-use, and is scoped to this tab.
   sessionStorage.setItem(REFRESH, login.refresh_token ?? "");
 }
 
@@ -97,7 +97,7 @@ $("logout").addEventListener("click", () => {
   askForLogin();
 });
 
-// The clusters. The one that is shown is in the fragment of the address, so that a link can point to it.
+// Cluster selection. The selected cluster is stored in the URL fragment, so that it can be linked to.
 
 async function start() {
   let clusters;
@@ -126,7 +126,7 @@ function choose() {
   const wanted = clusterInFragment();
   const options = [...$("clusters").options];
   (options.find((option) => option.textContent === wanted) ?? options[0]).selected = true;
-  // What is known about the previous cluster must not stay under the name of this one.
+  // Clear the previous cluster's data, so that it does not appear under the new cluster's name.
   overview = null;
   expanded.clear();
   dataAt = Date.now();
@@ -143,7 +143,7 @@ $("clusters").addEventListener("change", (event) => {
   location.hash = encodeURIComponent(event.target.selectedOptions[0].textContent);
 });
 
-// The connection
+// Connection handling
 
 function disconnect() {
   clearTimeout(retry);
@@ -157,29 +157,29 @@ function connect() {
   disconnect();
   const url = new URL(`${$("clusters").value.slice(1)}${$("clusters").value ? "/" : ""}ws/cluster`, document.baseURI);
   url.protocol = url.protocol.replace("http", "ws");
-  // Browsers cannot set headers here, and the address may be logged.
+  // Send the token as a subprotocol: browsers cannot set WebSocket headers, and the URL may be logged.
   socket = new WebSocket(url, ["helios-overview", `bearer.${token}`]);
   aliveAt = Date.now();
   socket.onmessage = (event) => {
-    // What arrives after the tab has slept can be as old as that sleep.
+    // Messages delivered after the tab was suspended may be stale.
     checkSilence();
     if (event.target !== socket) return;
     const { type, data } = JSON.parse(event.data);
     if (type !== "overview" || !data) return;
-    // The advice is left out if it has not changed.
+    // The gateway omits the advice if it has not changed.
     const { advice = overview?.advice ?? [], ...rest } = data;
     const whole = { ...rest, advice };
     failures = 0;
     dataAt = aliveAt = Date.now();
     $("connection").textContent = "Live";
-    // Showing the same again would remove the user's selection of text.
+    // Re-rendering unchanged content would clear the user's text selection.
     if (withoutDurations(whole) === withoutDurations(overview)) showDurations(whole);
     else show(whole);
   };
   socket.onclose = (event) => event.target === socket && onLost();
 }
 
-// A socket does not close if the gateway freezes, or the route to it is lost.
+// Detect a silent connection. The socket does not close if the gateway freezes or the network route is lost.
 function checkSilence() {
   // The difference is negative if the clock was set back.
   if (socket && Math.abs(Date.now() - aliveAt) > TIMEOUT_MS) onLost();
@@ -210,8 +210,8 @@ async function reconnect() {
   const startEpoch = epoch;
   let next = connect;
   try {
-    // A refused WebSocket has no reason, so ask whether the token is valid. It is renewed only at a gateway that responds:
-    // a frozen one would use up the refresh token when it wakes up, and the next attempt would end the session.
+    // A rejected WebSocket gives no reason, so check the token over REST. Only refresh it if the gateway responds:
+    // a frozen gateway would consume the refresh token when it wakes up, and the next attempt would end the session.
     await listClusters().catch(async (error) => {
       if (error.status === 403) next = () => askForLogin(FORBIDDEN);
       else if (error.status !== 401 || startEpoch !== epoch) throw error;
@@ -223,7 +223,7 @@ async function reconnect() {
   if (startEpoch === epoch) next();
 }
 
-// What is shown
+// Rendering
 
 function element(tag, text, className = "") {
   return Object.assign(document.createElement(tag), { textContent: text, className });
@@ -302,7 +302,7 @@ function withoutDurations(data) {
 }
 
 setInterval(checkSilence, 1000);
-// Timers of a hidden tab run rarely, or not at all.
+// Browsers throttle or suspend timers in hidden tabs.
 document.addEventListener("visibilitychange", checkSilence);
 
 try {

@@ -1,1 +1,1 @@
-"""Serves a simulated cluster in the messages of the guide."""
+"""Gateway backend that serves a simulated Raft cluster over the Helios protocol."""

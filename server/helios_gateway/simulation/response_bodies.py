@@ -1,7 +1,7 @@
-"""The bodies of messages and REST responses, built from what the simulated nodes have recorded (wire.md §3 and §5).
+"""Build WebSocket message and REST response bodies from simulated node state (wire.md §3 and §5).
 
-Of the statistics of the Go gateway, they have only what the guide documents or our client reads.
-Durations are in simulated time, points in time are converted to the wall clock.
+The Go gateway's statistics are only included if the protocol docs describe them or our client reads them.
+Durations are in simulated time; timestamps are converted to wall-clock time.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -47,10 +47,10 @@ from helios_protocol.timestamps import (
 )
 
 HEALTHY_FOR_S: Final = 30.0
-"""A peer counts as healthy for this long after its last reply (wire.md §3.1)."""
+"""Time for which a peer is considered healthy after its last reply (wire.md §3.1)."""
 
 WallNs = Callable[[float], EpochNs]
-"""Converts simulated seconds to wall-clock time."""
+"""Function that converts simulated seconds to wall-clock time."""
 
 
 def admin_body(call: RestCall, view: NodeView, now_s: float, wall_ns: WallNs) -> Any:
@@ -74,7 +74,7 @@ def admin_body(call: RestCall, view: NodeView, now_s: float, wall_ns: WallNs) ->
 
 
 def status(view: NodeView) -> Status:
-    """Return the body of `status` in the documented API."""
+    """Return the body of a `status` message in the documented format."""
     return Status(
         node_id=view.id,
         state=view.role,
@@ -87,7 +87,7 @@ def status(view: NodeView) -> Status:
 
 
 def _rest_status(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, Any]:
-    """Return the nested status of the Go gateway. Unlike there, followers name their leader."""
+    """Return the status in the Go gateway's nested format, except that followers also name their leader."""
     addresses = {view.id: view.address} | {peer.id: peer.address for peer in view.peers}
     return {
         "node": StatusNode(view.id, view.role, view.term),
@@ -136,7 +136,7 @@ def _status_peer_latency(record: PeerRecord, now_s: float, wall_ns: WallNs) -> S
 
 
 def latency(view: NodeView, now_s: float, wall_ns: WallNs) -> Latency | None:
-    """Return the body of `latency`, for the RPCs that this node has sent since it started; None if none had a reply.
+    """Return the `latency` message body for RPCs sent since the node started, or None if none were answered.
 
     Args:
         view: The node's state.
@@ -158,7 +158,7 @@ def _rest_latency(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, An
 
 
 def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:
-    """Return the latency over all peers for each type of RPC that had a reply, with percentiles."""
+    """Return latency statistics across all peers, including percentiles, for each RPC type that has samples."""
     records = tuple(peers)
     by_rpc = {
         "append_entries": [peer.append_entries for peer in records],
@@ -173,20 +173,20 @@ def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:
 
 
 def combined(records: Iterable[RpcRecord]) -> RpcRecord:
-    """Combine several records into one, which covers the recent round trips of all."""
+    """Merge several records, pooling their recent samples."""
     records = tuple(records)
     recent_ms = [duration_ms for record in records for duration_ms in record.recent_ms]
     return rpc_record(sum(record.count for record in records), sum(record.error_count for record in records), recent_ms)
 
 
 def error_rate(record: RpcRecord) -> float:
-    """Return the share of requests that got no reply in time, 0 to 1."""
+    """Return the fraction of requests that timed out, from 0 to 1."""
     requests = record.count + record.error_count
     return record.error_count / requests if requests else 0.0
 
 
 def peer_table(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, PeerLatency]:
-    """Return the latency to each peer, by its id.
+    """Return the latency to each peer, keyed by peer ID.
 
     Args:
         view: The state of the node that has measured the latency.
@@ -200,8 +200,8 @@ def peer_latency(peer: str, record: PeerRecord, now_s: float, wall_ns: WallNs) -
     """Return the latency to one peer.
 
     Args:
-        peer: The peer's id.
-        record: What a node has measured for this peer.
+        peer: The peer ID.
+        record: The node's measurements for this peer.
         now_s: The current time, in simulated seconds.
         wall_ns: Converts simulated seconds to wall-clock time.
     """
@@ -227,7 +227,7 @@ def is_healthy(record: PeerRecord, now_s: float) -> bool:
 
 
 def full_stats(record: RpcRecord) -> Stats:
-    """Return the statistics with the keys of the Go gateway (wire.md §3.5)."""
+    """Return the statistics in the Go gateway's format (wire.md §3.5)."""
     return Stats(
         count=record.count,
         last_value_ms=_ms(record.last_ms),
@@ -246,7 +246,7 @@ def _short_stats(record: RpcRecord) -> Stats:
 
 
 def _ms(value: float) -> float:
-    # Rounded to nanoseconds, like the durations of Go.
+    # Round to nanoseconds, like Go durations.
     return round(value, 6)
 
 
@@ -254,7 +254,7 @@ def _ms(value: float) -> float:
 
 
 def changed_metrics(metrics: Mapping[str, MetricView]) -> dict[str, Metric]:
-    """Convert metrics by name to the body of `custom_metrics`, without labels. Pass only the changed metrics."""
+    """Build a `custom_metrics` message body, omitting labels. Pass only the changed metrics."""
     return {
         name: Metric(metric.type, _number(metric.value), metric.help, observations=metric.observations)
         for name, metric in metrics.items()
@@ -262,7 +262,7 @@ def changed_metrics(metrics: Mapping[str, MetricView]) -> dict[str, Metric]:
 
 
 def metrics_table(metrics: Mapping[str, MetricView]) -> MetricsTable:
-    """Convert a simulated node's metrics, by name, to a response body with each type, value, help text and labels."""
+    """Build a REST response body with each metric's type, value, help text and labels."""
     table = {
         name: Metric(metric.type, _number(metric.value), metric.help, labels=metric.labels)
         for name, metric in metrics.items()
@@ -271,7 +271,7 @@ def metrics_table(metrics: Mapping[str, MetricView]) -> MetricsTable:
 
 
 def _number(value: float) -> int | float:
-    # The documented API has integers for counters.
+    # The Helios protocol uses integers for counters.
     return int(value) if float(value).is_integer() else value
 
 
@@ -302,7 +302,7 @@ def snapshot_statistics(snapshots: Sequence[SnapshotRecord], now_s: float) -> Sn
 
 
 def uptime(record: UptimeRecord, now_s: float) -> Uptime:
-    """Return the body of the `uptime` message at the simulated time `now_s`: current and total uptime, and runs."""
+    """Return the `uptime` message body at the simulated time `now_s`."""
     current_s, total_s = _uptimes_s(record, now_s)
     return Uptime(_go_duration(current_s), len(record.sessions), _go_duration(total_s))
 
@@ -320,7 +320,7 @@ def uptime_statistics(record: UptimeRecord, now_s: float) -> UptimeStatistics:
 
 
 def uptime_history(node: str, record: UptimeRecord, now_s: float, wall_ns: WallNs) -> UptimeHistory:
-    """Return the last events, oldest first, and the statistics (wire.md §5).
+    """Return a node's recent uptime events, oldest first, and its uptime statistics (wire.md §5).
 
     Args:
         node: The node's name.
@@ -338,12 +338,12 @@ def uptime_history(node: str, record: UptimeRecord, now_s: float, wall_ns: WallN
 
 
 def _uptimes_s(record: UptimeRecord, now_s: float) -> tuple[float, float]:
-    """Return the uptime of the running process, 0 if it is stopped, and that of all its runs."""
+    """Return the current uptime (0 if stopped) and the total uptime across all runs."""
     current_s = sum(now_s - session.start_s for session in record.sessions if session.end_s is None)
     ended_s = sum(session.end_s - session.start_s for session in record.sessions if session.end_s is not None)
     return current_s, ended_s + current_s
 
 
 def _go_duration(seconds: float) -> str:
-    """Return the duration in the format of Go, rounded to milliseconds."""
+    """Format seconds as a Go duration string, rounded to milliseconds."""
     return format_duration(round(seconds * 1e3) * 1_000_000)

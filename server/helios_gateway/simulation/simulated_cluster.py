@@ -1,4 +1,4 @@
-"""A simulated cluster that runs in real time, and serves its data like a real one."""
+"""`ClusterBackend` that runs the Raft simulator in real time."""
 
 import asyncio
 import math
@@ -43,7 +43,7 @@ from helios_protocol.timestamps import NS, EpochNs
 
 TICK_S: Final = 0.1
 _MAX_TICK_S: Final = 0.5
-"""After a longer stall, the simulation does not catch up."""
+"""Maximum real time simulated in one tick. The simulation does not catch up after a longer stall."""
 _STEP_SLICE_S: Final = 1.0
 _PAST_STEP_S: Final = 0.1
 _MAX_CLOCK_POINTS: Final = 1000
@@ -51,10 +51,10 @@ _CLOCK_JUMP_NS: Final = 500_000_000
 
 
 class SimulationClock:
-    """Converts simulated time to wall-clock time, across changes of speed, pauses and steps.
+    """Mapping from simulated time to wall-clock time that accounts for speed changes, pauses and steps.
 
-    It interpolates between points at which both times are known. The result is never in the future and never before
-    the start of the cluster. It stays the same for each point in time, except while a step is computed and after
+    Interpolates between points at which both times are known. The result is never in the future and never before
+    the cluster started. A given time always maps to the same result, except while a step is computed and after
     hundreds of speed changes.
 
     Args:
@@ -71,15 +71,15 @@ class SimulationClock:
     def advance(self, simulated_s: float, wall_ns: EpochNs) -> None:
         """Record that the simulation has reached `simulated_s` at `wall_ns`.
 
-        The speed counts as constant since the last `add_point`.
+        The speed is assumed to be constant since the last `add_point`.
         """
         self._now_s = simulated_s
         self._now_ns = wall_ns
 
     def add_point(self, simulated_s: float, wall_ns: EpochNs) -> None:
-        """Like `advance`, and keep this pair of times for interpolation. Call it before the speed changes.
+        """Record that the simulation reached `simulated_s` at `wall_ns`, and keep the pair as an interpolation point.
 
-        The simulation has reached `simulated_s` simulated seconds at `wall_ns`.
+        Call this before changing the speed.
         """
         self.advance(simulated_s, wall_ns)
         self._simulated_s.append(simulated_s)
@@ -90,9 +90,9 @@ class SimulationClock:
             del self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
 
     def resume(self, wall_ns: EpochNs) -> None:
-        """Record a jump of the wall clock, if there was one. Call it before each step of the simulation.
+        """Detect and record a wall-clock jump. Call this before each simulation step.
 
-        After a jump, such as a laptop's sleep, simulated times from now on are mapped from `wall_ns`. Earlier ones keep
+        After a jump, such as a system suspend, simulated times from now on are mapped from `wall_ns`. Earlier ones keep
         their wall-clock times.
 
         Args:
@@ -129,19 +129,18 @@ class SimulationClock:
 
 
 class SimulatedCluster:
-    """Implements `ClusterBackend` with a simulation, which advances while `run` is running.
+    """`ClusterBackend` backed by a simulation, which advances while `run` is active.
 
     Args:
         simulation: The simulation to advance and serve.
         now_ns: Returns the wall-clock time.
         speed: Simulated seconds per second.
         since_ns: A wall-clock time in the past at which the simulation starts. It is then paused until `catch_up`
-            reaches the present. None starts now.
-        description: One line about the cluster, printed at the start.
+            reaches the current time. None starts now.
+        description: A one-line description, printed at startup.
 
     Attributes:
-        last_tick_s: The time of the last iteration of `run`, by the clock of the event loop. It advances during a pause
-            too.
+        last_tick_s: The event loop time of the last `run` iteration. Advances even while paused.
     """
 
     is_simulated = True
@@ -168,14 +167,14 @@ class SimulatedCluster:
         self._members = simulation.members()
         self._views: dict[str, NodeView] = {}
 
-    # What the gateway serves
+    # Backend interface
 
     def members(self) -> tuple[str, ...]:
         """Return the names of all nodes, running or not."""
         return self._members
 
     def is_running(self, node: str) -> bool:
-        """Return whether the node exists and its process runs."""
+        """Return whether the node exists and its process is running."""
         return node in self._members and self._view(node).is_running
 
     def listen(self, listener: Callable[[Notice], None]) -> None:
@@ -183,7 +182,7 @@ class SimulatedCluster:
         self._listeners.append(listener)
 
     def main_node(self) -> str:
-        """Return the name of the node for clients that request no specific node: the first member, leader or not."""
+        """Return the default node, which is always the first member regardless of leadership."""
         return self._members[0]
 
     def status(self, node: str) -> Status | ServerError:
@@ -191,7 +190,7 @@ class SimulatedCluster:
         return response_bodies.status(self._view(node)) if self.is_running(node) else NO_STATUS
 
     def latency(self, node: str) -> Latency | None:
-        """Return the body of `latency`, for the RPCs that this node has sent since it started; None if none."""
+        """Return the `latency` message body for RPCs sent since the node started, or None if there are no samples."""
         return response_bodies.latency(self._view(node), self._simulation.now_s, self._clock.wall_ns)
 
     def uptime(self, node: str) -> Uptime:
@@ -199,7 +198,7 @@ class SimulatedCluster:
         return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
 
     def admin(self, call: RestCall, node: str) -> Any:
-        """Return the body of the response of `node` to a call below `/admin/cluster`."""
+        """Return the node's response body for an `/admin/cluster` call."""
         return response_bodies.admin_body(call, self._view(node), self._simulation.now_s, self._clock.wall_ns)
 
     # Time and faults
@@ -215,7 +214,7 @@ class SimulatedCluster:
             self._advance(self.last_tick_s - previous_tick_s)
 
     async def apply(self, fault: Fault) -> None:
-        """Inject a fault or change the pace of time, and make the running nodes send their status.
+        """Inject a fault or apply a time control command, then make the running nodes send their status.
 
         Raises:
             FaultError: The fault is invalid, or not possible now. Nothing has changed.
@@ -255,11 +254,11 @@ class SimulatedCluster:
         return self._clock.wall_ns(self._simulation.now_s)
 
     def catch_up(self, seconds: float, *, is_present: bool = False) -> None:
-        """Simulate a part of the past immediately, for a cluster that was created with `since_ns`.
+        """Fast-forward through the history of a cluster that was created with `since_ns`.
 
         Args:
-            seconds: How far to advance the simulation.
-            is_present: Whether this step reaches the present. `run` then continues in real time.
+            seconds: The number of simulated seconds to advance.
+            is_present: Whether this step reaches the current time. `run` then continues in real time.
         """
         until_s = self._simulation.now_s + seconds
         while (left_s := round(until_s - self._simulation.now_s, 9)) > 0:

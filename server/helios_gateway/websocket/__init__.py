@@ -1,1 +1,1 @@
-"""The WebSocket route, and the fan-out of each message to all clients."""
+"""WebSocket endpoint and message fan-out to clients."""

@@ -1,4 +1,4 @@
-"""One client: its WebSocket, the queue of what it has not been sent yet, and the coroutine that sends it."""
+"""Per-client WebSocket state, send queue and writer coroutine."""
 
 import asyncio
 import time
@@ -12,27 +12,29 @@ from helios_gateway.backend import Audience
 from helios_protocol.topics import ALL_TOPICS, Topic
 
 _MAX_REASON_BYTES: Final = 123
-"""A control frame has at most 125 bytes, of which two are the code (RFC 6455 §5.5)."""
+"""Maximum close reason length: a control frame holds 125 bytes, two of which are the code (RFC 6455 §5.5)."""
 
 
 @dataclass(slots=True, eq=False)
 class Client:
-    """A connected client. Only `write` waits for it, so it delays nobody. Times are those of `time.monotonic`.
+    """A connected WebSocket client and its send queue.
+
+    Only `write` waits on the socket, so a slow client cannot delay others. Times come from `time.monotonic`.
 
     Attributes:
         socket: The client's WebSocket.
-        transport: The connection below the socket, which is aborted if the client does not close it.
-        audience: The node or the stream that the client watches.
-        port_node: The node of the port that the client connected to; "" if the port serves all nodes of a real cluster.
-        sid: The id of the login session.
-        topics: The current subscription.
-        prev: The number of the last message for this client, even if the message was dropped; 0 if there was none.
-        unsent_bytes: The size of the queue. `Channel` drops messages while it is above the limit.
-        lost: How many messages were dropped, and not reported yet.
-        lagging_since_s: When the first of the `lost` messages was dropped.
-        pinged_s: When the last ping was queued; at first, when the client connected.
-        awaits_pong: Whether the last ping has no response yet.
-        closing: The close code and the reason; None until `end` is called.
+        transport: The underlying connection, which is aborted if the client does not close it.
+        audience: The node or stream that the client monitors.
+        port_node: The node served by the client's port, or "" if the port serves all nodes of a real cluster.
+        sid: The login session ID.
+        topics: The subscribed topics.
+        prev: The sequence number of the last message for this client, even if it was dropped. Initially 0.
+        unsent_bytes: The queue size. `Channel` drops messages while it is above the limit.
+        lost: The number of dropped messages not yet reported to the client.
+        lagging_since_s: The time at which the first of the `lost` messages was dropped.
+        pinged_s: The time at which the last ping was queued. Initially the connection time.
+        awaits_pong: Whether the last ping is still unanswered.
+        closing: The close code and reason, or None until `end` is called.
     """
 
     socket: web.WebSocketResponse
@@ -51,14 +53,14 @@ class Client:
     _queue: asyncio.Queue[tuple[bytes, WSMsgType] | None] = field(default_factory=asyncio.Queue)
 
     def put(self, payload: bytes, kind: WSMsgType = WSMsgType.TEXT) -> None:
-        """Queue a WebSocket frame for `write`, and add it to `unsent_bytes`. Neither waits nor checks a limit."""
+        """Queue a frame for `write` and update `unsent_bytes`. Does not block or enforce any limit."""
         self.unsent_bytes += len(payload)
         self._queue.put_nowait((payload, kind))
 
     async def write(self) -> None:
-        """Send queued frames to the client's socket, and wait for more, until `end` is called or sending fails.
+        """Send queued frames until `end` is called or sending fails.
 
-        Run this once per client, concurrently with reading the socket. An `OSError` is not raised.
+        Run this once per client, concurrently with reading the socket. `OSError` is suppressed.
         """
         with suppress(OSError):
             while (frame := await self._queue.get()) is not None:
@@ -66,11 +68,11 @@ class Client:
                 await self.socket.send_frame(*frame)
 
     def end(self, code: int, reason: str, grace_s: float) -> tuple[int, bytes]:
-        """Let `write` return after the queued frames. Only the first call has an effect.
+        """Signal `write` to stop once the queue is flushed. Only the first call has an effect.
 
         Args:
             code: The WebSocket close code.
-            reason: The text for the close frame, such as "token expired". It is cut to 123 bytes.
+            reason: The text for the close frame, such as "token expired". Truncated to 123 bytes.
             grace_s: The connection is aborted if it is still open after this time.
 
         Returns:

@@ -1,1 +1,1 @@
-"""A deterministic simulation of Raft, with its network and faults. Pure."""
+"""Deterministic Raft simulation with a network model and fault injection. Performs no I/O."""

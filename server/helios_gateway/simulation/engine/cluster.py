@@ -1,4 +1,4 @@
-"""The nodes of a simulated cluster, and what an operator can do to them: start, stop, add, remove and inject faults."""
+"""Simulated Raft cluster, with operations to start, stop, add and remove nodes and to inject faults."""
 
 import random
 from collections import deque
@@ -35,14 +35,14 @@ MEMBERSHIP_RETRY_S: Final = 0.2
 
 
 class RaftCluster(World):
-    """The nodes of a simulation and their network. The constructor starts the nodes.
+    """A cluster of simulated nodes and their network. The constructor starts the nodes.
 
     Args:
         event_queue: The simulated clock and its scheduled actions.
         rng: The source of randomness for the nodes and the network.
         nodes: The number of nodes, which are named node1, node2 and so on.
         settings: The timing and limits of each server.
-        network_profile: The properties of the network without faults.
+        network_profile: The baseline network characteristics.
         raft_class: `Raft`, or a subclass in a test.
     """
 
@@ -66,7 +66,7 @@ class RaftCluster(World):
             server.start()
 
     def take_events(self) -> list[SimulationEvent]:
-        """Return the events since the last call, in order."""
+        """Return and clear the pending events, oldest first."""
         events = self.events
         self.events = []
         return events
@@ -88,7 +88,7 @@ class RaftCluster(World):
 
     @property
     def is_healthy(self) -> bool:
-        """Whether there is a leader, all nodes run, and no fault or membership change is active."""
+        """Whether there is a leader, all nodes are running, and no fault or membership change is active."""
         return (
             not self._membership_changes
             and self.network.is_healthy
@@ -111,7 +111,7 @@ class RaftCluster(World):
         )
 
     def members(self) -> tuple[str, ...]:
-        """Return the names of all nodes, running or not, in the order of their numbers."""
+        """Return the names of all nodes, running or not, in numeric order."""
         return tuple(sorted(self.servers, key=lambda node: int(node.removeprefix("node"))))
 
     # Operations
@@ -157,7 +157,7 @@ class RaftCluster(World):
                 self.network.set_loss(self._link(node), loss)
 
     def start(self, node: str, *, empty_disk: bool = False) -> None:
-        """Start a stopped node. With `empty_disk`, it has lost its term, its vote and its log.
+        """Start a stopped node. With `empty_disk`, its term, vote and log are erased first.
 
         Raises:
             FaultError: The node does not exist, or is already running.
@@ -186,8 +186,8 @@ class RaftCluster(World):
         """Create a node, request its membership, and return its name.
 
         Args:
-            node: A name such as "node4"; None for the first free name.
-            is_started: False adds a member whose process does not run.
+            node: A name such as "node4", or None for the first free name.
+            is_started: Whether to start the new member's process.
 
         Raises:
             FaultError: The node already exists, or the cluster has `MAX_MEMBERS` nodes.
@@ -200,7 +200,7 @@ class RaftCluster(World):
         if len(self.servers) >= MAX_MEMBERS:
             raise FaultError("node", f"the cluster already has {MAX_MEMBERS} nodes, which is the maximum")
 
-        # A node that was removed and comes back keeps its disk, or it could vote twice in a term.
+        # A node that is removed and re-added keeps its disk, or it could vote twice in a term.
         self._create_node(node, self._removed.pop(node) if node in self._removed else Storage(Configuration(())))
         if is_started:
             self.servers[node].start()
@@ -225,7 +225,7 @@ class RaftCluster(World):
         """Ask the leader to transfer leadership. The transfer happens as the simulation advances.
 
         Args:
-            node: The name of the new leader; None for the running follower with the longest matching log.
+            node: The name of the new leader, or None for the running follower with the longest matching log.
 
         Raises:
             FaultError: There is no leader, or the target is not another running voter.
@@ -266,10 +266,10 @@ class RaftCluster(World):
             self._continue_membership_change(node)
 
     def _continue_membership_change(self, _: str) -> None:
-        """Ask the leader for the first pending change, and retry until all of them are committed."""
+        """Submit the first pending membership change to the leader, and retry until all changes are committed."""
         node, is_add = self._membership_changes[0]
         if is_add and (node, False) in self._membership_changes and not self._is_voter(node):
-            self._membership_changes.popleft()  # the node is to be removed before it was added
+            self._membership_changes.popleft()  # removal was requested before the node joined
         else:
             for leader in self.leaders():
                 if leader.change_membership(node, is_add=is_add) and leader is self.leader:

@@ -1,4 +1,4 @@
-"""The faults that can be injected into a simulation, as JSON objects such as `{"fault": "stop", "node": "node3"}`."""
+"""Fault types for the simulator, encoded as JSON objects such as `{"fault": "stop", "node": "node3"}`."""
 
 import math
 import re
@@ -12,11 +12,11 @@ _NODE_NAME: Final = re.compile(r"node[1-9][0-9]{0,2}")
 
 
 class FaultError(ValueError):
-    """A fault cannot be injected into the simulation. The text is "FIELD: REASON".
+    """Raised when a fault cannot be injected. The message has the form "FIELD: REASON".
 
     Args:
-        field: The name of the fault's field whose value is rejected, such as "node".
-        reason: A clause without a full stop, such as "node2 is not running".
+        field: The name of the invalid field, such as "node".
+        reason: The explanation, without a full stop, such as "node2 is not running".
     """
 
     def __init__(self, field: str, reason: str) -> None:
@@ -26,26 +26,26 @@ class FaultError(ValueError):
 
 
 class Stop(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="stop"):
-    """Stop the process of a node. Its disk remains."""
+    """Fault that stops a node's process. Its disk is preserved."""
 
     node: str
 
 
 class Start(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="start"):
-    """Start a stopped node. With `empty_disk`, it has lost its term, its vote and its log."""
+    """Command that starts a stopped node. With `empty_disk`, its term, vote and log are erased first."""
 
     node: str
     empty_disk: bool = False
 
 
 class Freeze(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="freeze"):
-    """Suspend the process of a node, as SIGSTOP does. It keeps its state and its connections."""
+    """Fault that suspends a node's process, like SIGSTOP. Its state and connections are preserved."""
 
     node: str
 
 
 class Thaw(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="thaw"):
-    """Continue a frozen process.
+    """Command that resumes a frozen process.
 
     Attributes:
         node: The name of the frozen node, such as "node2".
@@ -55,9 +55,9 @@ class Thaw(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", t
 
 
 class Add(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="add"):
-    """Start a new node and add it to the cluster. By default, it gets the next free name.
+    """Command that starts a new node and adds it to the cluster. The name defaults to the next free one.
 
-    If not `start`, it becomes a member although its process does not run, which `Start` can change later.
+    If `start` is false, the node becomes a member but stays stopped until a `Start` command.
     """
 
     node: str | None = None
@@ -65,40 +65,40 @@ class Add(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", ta
 
 
 class Remove(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="remove"):
-    """Remove a node from the cluster, then stop it."""
+    """Command that removes a node from the cluster and then stops it."""
 
     node: str
 
 
 class Transfer(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="transfer"):
-    """Transfer leadership to a node, by default to the follower with the longest matching log."""
+    """Command that transfers leadership to a node, by default the follower with the longest matching log."""
 
     node: str | None = None
 
 
 class TakeSnapshot(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="snapshot"):
-    """Make a node take a snapshot now."""
+    """Command that makes a node take a snapshot immediately."""
 
     node: str
 
 
 class Partition(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="partition"):
-    """Separate these nodes from all others. If `one_way`, only the messages that they send are dropped."""
+    """Fault that partitions `nodes` from the other nodes. If `one_way`, only their outgoing messages are dropped."""
 
     nodes: tuple[str, ...]
     one_way: bool = False
 
 
 class Heal(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="heal"):
-    """End partitions, delays and loss on the links of `nodes`, by default on all links."""
+    """Command that clears partitions, delays and packet loss on the links of `nodes` (default: all links)."""
 
     nodes: tuple[str, ...] | None = None
 
 
 class Slow(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="slow"):
-    """Delay each message from and to a node, by default all messages. 0 ends the fault.
+    """Fault that delays messages to and from a node (default: all nodes). A delay of 0 clears the fault.
 
-    jitter_ms: the maximum of a random addition to each delay
+    `jitter_ms` is the maximum random delay added to each message.
     """
 
     delay_ms: float
@@ -107,35 +107,35 @@ class Slow(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", t
 
 
 class SlowDisk(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="slow_disk"):
-    """Make each write to the disk of a node take this long. 0 ends the fault."""
+    """Fault that makes each of a node's disk writes take `delay_ms`. A delay of 0 clears the fault."""
 
     node: str
     delay_ms: float
 
 
 class PacketLoss(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="lose"):
-    """Drop a share (0 to 1) of the messages from and to a node, by default of all messages. 0 ends the fault."""
+    """Fault that drops a fraction (0 to 1) of messages to and from a node (default: all nodes). 0 clears the fault."""
 
     loss: float
     node: str | None = None
 
 
 class Speed(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="speed"):
-    """Set the speed of the simulation, in simulated seconds per second (1 to 50)."""
+    """Command that sets the simulation speed, in simulated seconds per real second (1 to 50)."""
 
     factor: float
 
 
 class Pause(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="pause"):
-    """Pause the simulation."""
+    """Command that pauses the simulation."""
 
 
 class Resume(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="resume"):
-    """Resume the simulation."""
+    """Command that resumes a paused simulation."""
 
 
 class AdvanceTime(Struct, frozen=True, forbid_unknown_fields=True, tag_field="fault", tag="step"):
-    """Advance the simulation by this many simulated seconds, as fast as possible."""
+    """Command that fast-forwards the simulation by the given number of simulated seconds."""
 
     seconds: float
 
@@ -149,7 +149,7 @@ Fault = ClusterFault | TimeFault
 
 
 def check(fault: Fault) -> None:
-    """Raise `FaultError` if a value is out of range. Whether the cluster allows the fault now is not checked."""
+    """Validate a fault's values, raising `FaultError` if one is out of range. Ignores the current cluster state."""
     match fault:
         case Speed(factor):
             _check_range("factor", factor, 1.0, 50.0)
@@ -185,5 +185,5 @@ def _check_names(nodes: tuple[str, ...]) -> None:
 
 
 def quoted(name: str) -> str:
-    """Put a name from a request in quotes, and shorten it if it is long."""
+    """Quote a client-supplied name for an error message, truncating long names."""
     return repr(name if len(name) <= 40 else name[:39] + "…")

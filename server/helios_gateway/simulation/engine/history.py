@@ -1,4 +1,4 @@
-"""What a node records about itself: its runs, and the round-trip times to its peers."""
+"""Uptime history and RPC round-trip statistics of a simulated node."""
 
 from collections import defaultdict, deque
 from collections.abc import Sequence
@@ -22,17 +22,17 @@ from helios_gateway.simulation.engine.reports import (
 )
 
 RPC_TIMEOUT_S: Final = 1.0
-"""A request without a reply after this time counts as an error, even if a reply arrives later."""
+"""Timeout after which an unanswered request counts as an error, even if a reply arrives later."""
 MAX_SAMPLES: Final = 100
-"""The statistics cover this many round trips, as those of the Go server do."""
+"""Number of recent round trips covered by the statistics. Matches the Go server."""
 ERRORS_UNTIL_UNREACHABLE: Final = 3
 
 
 class RunHistory:
-    """Records the starts, stops and leadership changes of a simulated node, for its uptime statistics.
+    """History of a simulated node's starts, stops and leadership changes, used for its uptime statistics.
 
     Attributes:
-        last_leader_s: The simulated time at which the node last gained or lost the leadership; None if it has not been
+        last_leader_s: The simulated time at which the node last gained or lost leadership, or None if it has not been
             leader since its last start.
     """
 
@@ -54,7 +54,7 @@ class RunHistory:
         self.last_leader_s = None
 
     def role_changed(self, now: float, old: RaftState, new: RaftState, term: int) -> None:
-        """Record a change of role, if the node gains or loses the leadership.
+        """Record a role change if the node gained or lost leadership.
 
         Args:
             now: The current time, in simulated seconds.
@@ -68,7 +68,7 @@ class RunHistory:
             self._events.append(SimulatedUptimeEvent(now, kind, term, reason))
 
     def stopped(self, now: float, term: int, reason: str) -> None:
-        """Record the end of the process.
+        """Record that the process stopped.
 
         Args:
             now: The current time, in simulated seconds.
@@ -84,7 +84,7 @@ class RunHistory:
 
 
 class RpcTimings:
-    """Collects the round-trip times of one type of RPC to one peer. Fill it with `add`; read it with `to_record`."""
+    """Round-trip time collector for one RPC type and one peer."""
 
     def __init__(self) -> None:
         self.count = self.error_count = 0
@@ -110,12 +110,12 @@ class RpcTimings:
 
 
 def rpc_record(count: int, error_count: int, recent_ms: Sequence[float]) -> RpcRecord:
-    """Return the statistics of round trips.
+    """Compute summary statistics from round-trip samples.
 
     Args:
         count: The total number of completed round trips.
-        error_count: The total number of requests without a reply in time.
-        recent_ms: The durations of the latest round trips, oldest first. If empty, all but `error_count` is 0.
+        error_count: The total number of timed-out requests.
+        recent_ms: Recent round-trip times, oldest first. If empty, every field except `error_count` is 0.
     """
     if not recent_ms:
         return RpcRecord(
@@ -154,7 +154,7 @@ def _percentile(sorted_values: list[float], fraction: float) -> float:
 
 
 class PeerTimings:
-    """Collects the round-trip times of all RPCs to one peer, with one `RpcTimings` per type of RPC.
+    """Round-trip time collector for one peer, with an `RpcTimings` per RPC type.
 
     The caller updates the attributes directly, and reads the statistics with `to_record`. The totals take
     their durations from `recent`, so each round trip must also be appended there, in seconds.
@@ -169,7 +169,7 @@ class PeerTimings:
         self.consecutive_errors = self.consecutive_refusals = 0
 
     def to_record(self, address: str) -> PeerRecord:
-        """Return the statistics per type of RPC and in total, labelled with the peer's Raft `address` (`host:port`)."""
+        """Return the statistics per RPC type and in total, labelled with the peer's Raft `address` (`host:port`)."""
         return PeerRecord(
             address=address,
             append_entries=self.append_entries.to_record(),
@@ -190,7 +190,7 @@ class PeerTimings:
 
 
 class RoundTrips:
-    """Measures the RPC round trips from one simulated node to each peer since the node started.
+    """Tracker for RPC round trips from a simulated node to each peer since the node started.
 
     Report the traffic with `request_sent`, `reply_received` and `connection_refused`. Call `expire`
     regularly, and read the statistics with `to_record`.
@@ -201,7 +201,7 @@ class RoundTrips:
         self._pending: dict[int, tuple[float, PeerTimings, RpcTimings]] = {}
 
     def request_sent(self, request: Request, now: float) -> None:
-        """Start to time a request that is sent at `now`, in simulated seconds."""
+        """Start timing a request sent at `now`, in simulated seconds."""
         peer = self._peers[request.receiver]
         if isinstance(request, AppendEntries):
             timings = peer.append_entries
@@ -223,12 +223,12 @@ class RoundTrips:
             peer.consecutive_errors = peer.consecutive_refusals = 0
 
     def connection_refused(self, request: Request) -> None:
-        """Record that no process listens at the destination. `expire` counts the request as an error, too."""
+        """Record that a request's connection was refused. `expire` also counts the request as an error."""
         if request.request_id in self._pending:
             self._peers[request.receiver].consecutive_refusals += 1
 
     def expire(self, now: float) -> None:
-        """Count the requests without a reply for `RPC_TIMEOUT_S` as errors.
+        """Count requests that have been pending for `RPC_TIMEOUT_S` as errors.
 
         Call this regularly, and before `to_record`. `now` is the current time, in simulated seconds.
         """
@@ -250,6 +250,6 @@ class RoundTrips:
         """Return the round-trip statistics by peer name, sorted. Call `expire` first.
 
         Args:
-            addresses: The address of each peer to report, by name. Peers that got no request are left out.
+            addresses: The address of each peer to report, by name. Peers that were never contacted are omitted.
         """
         return {peer: self._peers[peer].to_record(addresses[peer]) for peer in sorted(self._peers) if peer in addresses}

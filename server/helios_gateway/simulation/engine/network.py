@@ -11,7 +11,7 @@ Argument = TypeVar("Argument")
 
 
 class EventQueue:
-    """Runs scheduled actions in the order of their times; actions with the same time run in the order of scheduling.
+    """Discrete-event scheduler. Actions run in time order, with ties broken by scheduling order.
 
     Attributes:
         now: The current time, in simulated seconds.
@@ -20,11 +20,11 @@ class EventQueue:
     def __init__(self) -> None:
         self.now = 0.0
         self._last_number = 0
-        # The type of each argument fits its action, which the type of a heap cannot express.
+        # Each argument's type matches its action, but the heap's annotation cannot express that.
         self._heap: list[tuple[float, int, Callable[..., None], object]] = []
 
     def schedule(self, at_s: float, action: Callable[[Argument], None], argument: Argument) -> None:
-        """Let `run_until` call `action(argument)` when `now` reaches `at_s`, an absolute time in simulated seconds."""
+        """Schedule `action(argument)` to run at `at_s`, an absolute time in simulated seconds."""
         self._last_number += 1
         heappush(self._heap, (at_s, self._last_number, action, argument))
 
@@ -33,7 +33,7 @@ class EventQueue:
 
         Args:
             until_s: An absolute time in simulated seconds, not before `now`.
-            after_each: Called after each action; None for no call.
+            after_each: An optional callback to run after each action.
         """
         while self._heap and self._heap[0][0] <= until_s:
             self.now, _, action, argument = heappop(self._heap)
@@ -44,13 +44,13 @@ class EventQueue:
 
 
 class NetworkProfile(Struct, frozen=True):
-    """The properties of the network without injected faults.
+    """Baseline network characteristics, before any faults are injected.
 
     Attributes:
-        delay_s: The minimum time from one server to another.
-        jitter_s: The maximum additional time. Most messages take much less, so that some overtake others.
-        loss: The share of messages that are dropped, 0 to 1.
-        duplication: The share of messages that arrive twice, 0 to 1.
+        delay_s: The minimum one-way latency.
+        jitter_s: The maximum additional latency. Most messages take much less, so that some overtake others.
+        loss: The fraction of messages that are dropped, 0 to 1.
+        duplication: The fraction of messages that arrive twice, 0 to 1.
         bytes_per_s: The bandwidth for snapshots.
     """
 
@@ -62,7 +62,7 @@ class NetworkProfile(Struct, frozen=True):
 
 
 class Network:
-    """The simulated network between the nodes. It delivers nothing itself: call `arrivals` for each message.
+    """Network model that computes message arrival times (see `arrivals`). The caller delivers the messages.
 
     Args:
         profile: The normal behaviour of all links. Injected partitions, delays and losses add to it until `heal`.
@@ -70,13 +70,13 @@ class Network:
     """
 
     ALL_NODES = ""
-    """A fault with this in place of a node's name applies to all links."""
+    """Wildcard node name that applies a fault to all links."""
 
     def __init__(self, profile: NetworkProfile, rng: random.Random) -> None:
         self._profile = profile
         self._random = rng.random
         self._blocked: set[tuple[str, str]] = set()
-        self._delay_s: dict[str, tuple[float, float]] = {}  # the minimum, and the maximum of a random addition
+        self._delay_s: dict[str, tuple[float, float]] = {}  # (base delay, maximum jitter)
         self._loss: dict[str, float] = {}
 
     @property
@@ -85,7 +85,7 @@ class Network:
         return not (self._blocked or self._delay_s or self._loss)
 
     def is_open(self, sender: str, receiver: str) -> bool:
-        """Return whether no partition drops the messages from `sender` to `receiver`."""
+        """Return whether the link from `sender` to `receiver` is free of partitions."""
         return (sender, receiver) not in self._blocked
 
     def arrivals(self, sender: str, receiver: str, now: float) -> tuple[float, ...]:
@@ -94,7 +94,7 @@ class Network:
         Args:
             sender: The name of the sending node.
             receiver: The name of the receiving node.
-            now: When the message is sent, in simulated seconds.
+            now: The send time, in simulated seconds.
         """
         jitter = self._random()
         # With the fourth power, most messages are fast and a few are late.
@@ -116,36 +116,36 @@ class Network:
         return size_bytes / self._profile.bytes_per_s
 
     def partition(self, nodes: frozenset[str], others: frozenset[str], *, one_way: bool) -> None:
-        """Drop all messages between `nodes` and `others`; if `one_way`, only those that `nodes` send."""
+        """Drop all messages between `nodes` and `others`, or only messages from `nodes` if `one_way` is set."""
         self._blocked.update((node, other) for node in nodes for other in others)
         if not one_way:
             self._blocked.update((other, node) for node in nodes for other in others)
 
     def set_delay(self, node: str, delay_s: float, jitter_s: float = 0.0) -> None:
-        """Delay the messages from and to a node. If both times are 0, the fault ends.
+        """Delay messages to and from a node. Setting both times to 0 clears the fault.
 
         Args:
             node: The node's name, or `ALL_NODES`.
-            delay_s: The time that is added to each message.
-            jitter_s: The maximum of a further, random addition.
+            delay_s: The fixed delay added to each message.
+            jitter_s: The maximum additional random delay.
         """
         self._delay_s.pop(node, None)
         if delay_s or jitter_s:
             self._delay_s[node] = (delay_s, jitter_s)
 
     def set_loss(self, node: str, loss: float) -> None:
-        """Drop a share of the messages from and to a node.
+        """Drop a fraction of the messages to and from a node.
 
         Args:
             node: The node's name, or `ALL_NODES`.
-            loss: The share, 0 to 1. It replaces the previous share, and 0 ends the fault.
+            loss: The loss rate, from 0 to 1. Replaces the previous rate; 0 clears the fault.
         """
         self._loss.pop(node, None)
         if loss:
             self._loss[node] = loss
 
     def heal(self, nodes: frozenset[str] | None) -> None:
-        """End the faults on the links of `nodes`; all faults if None."""
+        """Clear the faults on the links of `nodes`, or on all links if None."""
         if nodes is None:
             self._blocked.clear()
             self._delay_s.clear()

@@ -1,4 +1,4 @@
-"""A node of the simulation: a machine with a disk, on which a Raft server can run."""
+"""Simulated machine that hosts a Raft server and its disk."""
 
 import random
 from collections import deque
@@ -46,7 +46,7 @@ def address_of(node: str) -> str:
 
 @dataclass(eq=False)
 class World:
-    """What all nodes of a simulation share.
+    """Environment shared by all nodes in a simulation.
 
     Attributes:
         event_queue: The simulated clock and its scheduled actions.
@@ -55,7 +55,7 @@ class World:
         settings: The timing and limits of each server.
         raft_class: `Raft`, or a subclass in a test.
         servers: The nodes by name, running or not.
-        events: The events of all nodes that have not been taken yet.
+        events: Pending events from all nodes.
         on_committed: Called with the entries that a leader has committed.
     """
 
@@ -74,19 +74,19 @@ class World:
 
 
 class SimulatedNode:
-    """A machine with a disk, on which a Raft server can run. The process is stopped until `start`.
+    """A simulated machine that hosts a Raft server and its disk. Initially stopped.
 
     Args:
         node: The name, such as "node1".
         storage: The disk. It survives the process, and even the removal of the node: without its old vote, a node that
             is added again could vote twice in a term.
-        world: What the node shares with the other nodes.
+        world: The environment shared with the other nodes.
 
     Attributes:
-        raft: The server; None while the process is stopped.
+        raft: The server, or None while the process is stopped.
         is_frozen: Whether the process is suspended. It keeps its state, and handles arriving messages after `thaw`.
         metrics: The latest values that clients have reported, by name.
-        disk_delay_s: How long each write to a slow disk takes; 0 for a normal disk.
+        disk_delay_s: The injected disk write latency, or 0 for a normal disk.
     """
 
     def __init__(self, node: str, storage: Storage, world: World) -> None:
@@ -133,7 +133,7 @@ class SimulatedNode:
         self.is_frozen = True
 
     def thaw(self) -> None:
-        """Continue a frozen process. It first handles what has arrived meanwhile, then its timers."""
+        """Resume a frozen process, handling its backlog before its timers."""
         self.is_frozen = False
         backlog = self._backlog
         self._backlog = []
@@ -142,14 +142,14 @@ class SimulatedNode:
         self.update_timer()
 
     def erase_disk(self) -> None:
-        """Delete everything that a stopped node has stored. It still knows the members, from its configuration."""
+        """Erase a stopped node's stored data, keeping only the cluster membership."""
         self.storage = Storage(self.storage.configurations[-1][1])
         self.uptime = RunHistory()
         self.snapshots.clear()
 
     @property
     def is_responding(self) -> bool:
-        """Whether the process runs and is not frozen."""
+        """Whether the process is running and not frozen."""
         return self.raft is not None and not self.is_frozen
 
     def receive(self, message: Message) -> None:
@@ -173,13 +173,13 @@ class SimulatedNode:
                 sender.connection_refused(message)
 
     def _drop_old_applied(self, now: float) -> None:
-        """Drop old items of `_applied`, so that the first one has the index that a slow disk has applied by now."""
+        """Trim `_applied` so that its first item holds the index that a slow disk would have applied by now."""
         applied = self._applied
         while len(applied) > 1 and applied[1][0] <= now - self.disk_delay_s:
             applied.popleft()
 
     def connection_refused(self, request: Request) -> None:
-        """Record that a request was refused, because no process listens at its destination."""
+        """Record that a request was refused because its destination is stopped."""
         self._round_trips.connection_refused(request)
 
     def change_membership(self, voter: str, *, is_add: bool) -> bool:
@@ -201,7 +201,7 @@ class SimulatedNode:
     def update_timer(self) -> None:
         """Schedule `Raft.tick` for the server's deadline, unless an earlier timer is set or the process is stopped.
 
-        Call this after each direct call of `raft` that can move the deadline.
+        Call this after each direct call to `raft` that can move the deadline.
         """
         if self.raft is not None and self.raft.deadline < self._timer_s:
             # The deadline of a process that was frozen can be in the past.
@@ -222,7 +222,7 @@ class SimulatedNode:
             self.update_timer()
 
     def view(self) -> NodeView:
-        """Return the current state of the node, as it reports it."""
+        """Return the node's current self-reported state."""
         now = self._event_queue.now
         raft = self.raft
         storage = self.storage
@@ -307,9 +307,9 @@ class SimulatedNode:
         self._world.on_committed(entries)
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:
-        """Schedule the end of a simulated snapshot write, according to its size and the speed of the disk.
+        """Schedule the completion of a simulated snapshot write, based on its size and the disk speed.
 
-        `Raft` calls this when it begins a snapshot.
+        Called by `Raft` when it starts a snapshot.
         """
         now = self._event_queue.now
         self._snapshot_started_s = now
@@ -317,7 +317,7 @@ class SimulatedNode:
         self._event_queue.schedule(now + duration_s, self._on_snapshot_written, (self.raft, snapshot))
 
     def snapshot_installed(self, snapshot: RaftSnapshot) -> None:
-        """Add a snapshot that the leader has sent to the node's `snapshots`. `Raft` calls this; no event is added."""
+        """Record a snapshot received from the leader, without emitting an event. Called by `Raft`."""
         now = self._event_queue.now
         self.snapshots.append(SnapshotRecord(snapshot.index, snapshot.term, snapshot.size_bytes, now, None))
 
@@ -328,7 +328,7 @@ class SimulatedNode:
         raft, snapshot = started
         now = self._event_queue.now
         if raft is None or raft is not self.raft or not raft.finish_snapshot():
-            return  # the process has stopped meanwhile, or the leader has sent a newer snapshot
+            return  # the process has since stopped, or the leader has sent a newer snapshot
         duration_ms = (now - self._snapshot_started_s) * 1e3
         self.snapshots.append(SnapshotRecord(snapshot.index, snapshot.term, snapshot.size_bytes, now, duration_ms))
         self._world.add_event(

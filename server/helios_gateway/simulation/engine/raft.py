@@ -1,10 +1,10 @@
-"""A Raft server: the rules of the Raft paper (figures 2 and 13), and three extensions from the Raft thesis.
+"""Sans-I/O Raft implementation, following the Raft paper (figures 2 and 13).
 
-These are membership changes of one server at a time (chapter 4), leadership transfer (3.10), and leaders that step
-down without a quorum (6.2).
+Includes three extensions from the Raft thesis: single-server membership changes (chapter 4), leadership transfer
+(3.10), and leader step-down on quorum loss (6.2).
 
-A server has no clock and no network. The node it runs on passes messages and the time to it, calls `tick` at
-`deadline`, and sends its messages through `NodeEnvironment`. All times are in simulated seconds.
+The server has no clock or network access. Its host node passes in messages and the time, calls `tick` at `deadline`,
+and sends outgoing messages through `NodeEnvironment`. All times are in simulated seconds.
 """
 
 import random
@@ -31,7 +31,7 @@ from helios_gateway.simulation.engine.raft_interface import (
 
 
 class FollowerProgress:
-    """A leader's view of one follower, or of a learner: a new server that receives the log before it can vote.
+    """A leader's replication progress for one follower or learner (a new server that cannot vote yet).
 
     Args:
         peer: The follower's name.
@@ -41,7 +41,7 @@ class FollowerProgress:
     Attributes:
         match_index: The highest index that the follower is known to have.
         last_contact_s: The time of the last reply to an AppendEntries or InstallSnapshot of this term.
-        next_snapshot_s: No other snapshot is sent before this time, because the first may still be on its way.
+        next_snapshot_s: The earliest time to send another snapshot, since the previous one may still be in flight.
         round_started_s: The start of the learner's current catch-up round.
         round_last_index: The last index of that round (Raft thesis, 4.2.1); -1 for a voter.
     """
@@ -68,12 +68,12 @@ class LeaderState:
     """The volatile state of a leader, for one term (Raft paper, figure 2).
 
     Args:
-        progress: The state of replication to each follower and learner, by name.
+        progress: The replication progress of each follower and learner, by name.
         next_quorum_check_s: The simulated time of the next check that a majority still responds.
 
     Attributes:
         transfer_target: The server that is to become leader, or "". The leader accepts no requests during a transfer.
-        transfer_deadline_s: The simulated time at which the transfer is given up.
+        transfer_deadline_s: The simulated time at which the transfer is aborted.
     """
 
     def __init__(self, progress: dict[str, FollowerProgress], next_quorum_check_s: float) -> None:
@@ -96,7 +96,7 @@ class LeaderState:
         self.progress[peer].start_round(last_index, now)
 
     def remove_peers_except(self, peers: set[str]) -> None:
-        """Stop replicating to all other peers."""
+        """Stop replicating to every peer that is not in `peers`."""
         for peer in [peer for peer in self.progress if peer not in peers]:
             del self.progress[peer]
         if self.transfer_target not in self.progress:
@@ -117,7 +117,7 @@ class LeaderState:
         return matches[len(matches) - configuration.quorum]
 
     def count_active(self, configuration: Configuration, leader: str, since_s: float) -> int:
-        """Return how many voters have replied recently.
+        """Return the number of voters that have replied recently.
 
         Args:
             configuration: The voters.
@@ -139,8 +139,8 @@ class Raft:
         now: The current time, in simulated seconds.
 
     Attributes:
-        leader: The leader of the current term; "" if unknown.
-        deadline: When to call `tick` next, in simulated seconds.
+        leader: The leader of the current term, or "" if unknown.
+        deadline: The time at which the next `tick` is due, in simulated seconds.
         leader_state: None unless this server is the leader.
     """
 
@@ -225,7 +225,7 @@ class Raft:
         return True
 
     def change_membership(self, *, voter: str, is_add: bool, now: float, has_learner: bool = True) -> bool:
-        """Add or remove a voter, one change at a time (Raft thesis, chapter 4). Only a leader does anything.
+        """Add or remove a voter, one change at a time (Raft thesis, chapter 4). Has no effect on non-leaders.
 
         Args:
             voter: The server's name.
@@ -265,9 +265,9 @@ class Raft:
         return False
 
     def reset_progress(self, peer: str, now: float) -> None:
-        """Forget which entries a peer has, because it has lost its disk.
+        """Reset the replication progress of a peer that has lost its disk.
 
-        Only a leader does anything. `now` is the current time, in simulated seconds.
+        Has no effect on non-leaders. `now` is the current time, in simulated seconds.
         """
         if self.leader_state is not None and peer in self.leader_state.progress:
             self.leader_state.progress[peer] = FollowerProgress(peer, self.storage.log.last_index + 1, now)
@@ -316,7 +316,7 @@ class Raft:
     # Roles
 
     def _reset_election_timeout(self, now: float) -> None:
-        """Choose a new random election timeout and start to wait for it (section 5.2)."""
+        """Restart the election timer with a new random timeout (section 5.2)."""
         settings = self._settings
         self._election_timeout_s = self._rng.uniform(settings.election_min_s, settings.election_max_s)
         self.deadline = now + self._election_timeout_s
@@ -353,10 +353,10 @@ class Raft:
     # Elections
 
     def _can_campaign(self) -> bool:
-        """Return whether this server is a voter.
+        """Return whether this server may start an election, which requires being a voter.
 
-        A server whose removal is not committed yet counts as one: if no other server has that entry, only this one
-        can win the election (Raft thesis, 4.2.2).
+        A server whose removal is uncommitted still counts as a voter: if no other server has that entry, it is the only
+        one that can win (Raft thesis, 4.2.2).
         """
         index, latest = self.storage.configurations[-1]
         if self.id in latest.voters:
@@ -405,7 +405,7 @@ class Raft:
         return self.leader_state is not None or now - self._last_leader_contact_s < self._settings.election_min_s
 
     def _can_grant_vote(self, request: RequestVote) -> bool:
-        """Return whether the vote is free, and the candidate's log is at least as up to date as ours (5.4.1)."""
+        """Return whether we have not voted for another candidate and this candidate's log is up to date (5.4.1)."""
         log = self.storage.log
         is_up_to_date = (request.last_term, request.last_index) >= (log.last_term, log.last_index)
         return self.storage.voted_for in ("", request.sender) and is_up_to_date
@@ -522,7 +522,7 @@ class Raft:
             self._on_match(leader_state, progress, reply.index, now)
 
     def _on_match(self, leader_state: LeaderState, progress: FollowerProgress, index: int, now: float) -> None:
-        """Raise the match index of a follower to `index`, and then commit, promote or transfer if possible."""
+        """Advance a follower's match index, then commit entries, promote a learner or transfer leadership if ready."""
         progress.match_index = index
         if progress.next_index <= index:
             progress.next_index = index + 1
@@ -545,7 +545,10 @@ class Raft:
                 self._become_follower(self.storage.term, now)
 
     def _can_commit(self, index: int) -> bool:
-        """Only entries of the leader's own term are committed by counting (section 5.4.2, figure 8)."""
+        """Return whether the entry at `index` is from the current term.
+
+        Only such entries may be committed by counting replicas (section 5.4.2, figure 8).
+        """
         return self.storage.log.term_at(index) == self.storage.term
 
     def _commit(self, index: int) -> None:
@@ -564,7 +567,7 @@ class Raft:
     # Membership changes and leadership transfer: the leader
 
     def _finish_round(self, leader_state: LeaderState, progress: FollowerProgress, now: float) -> None:
-        """Make a learner a voter if its last catch-up round was short, else start another round (thesis, 4.2.1).
+        """Promote a learner if its last catch-up round was short, or start another round (thesis, 4.2.1).
 
         A round is short if it took less than an election timeout, or if the log has not grown since.
         """
@@ -585,7 +588,7 @@ class Raft:
             self._replicate(progress, now)
 
     def _update_configuration(self) -> None:
-        """Use the latest configuration in the log."""
+        """Switch to the latest configuration in the log."""
         old = self.configuration
         new = self.storage.configurations[-1][1]
         if old != new:
@@ -593,7 +596,7 @@ class Raft:
             self._environment.configuration_changed(old, new)
 
     def _send_timeout_now(self, leader_state: LeaderState) -> None:
-        """Let the target of the leadership transfer start its election, if it has the whole log."""
+        """Send `TimeoutNow` to the leadership transfer target once it has caught up."""
         progress = leader_state.progress.get(leader_state.transfer_target)
         if progress is not None and progress.match_index == self.storage.log.last_index:
             self._environment.send(TimeoutNow(self.id, progress.peer, self.storage.term))
@@ -601,7 +604,7 @@ class Raft:
     # Replication: the follower
 
     def _on_leader_contact(self, term: int, leader: str, now: float) -> None:
-        """Follow the leader of this term or a newer one."""
+        """Accept `leader` as the leader of `term` and restart the election timer."""
         self._become_follower(term, now)
         self.leader = leader
         self._last_leader_contact_s = now

@@ -1,4 +1,4 @@
-"""What a simulated Raft server works with: storage, state machine, settings, messages, and the node it runs on.
+"""Supporting types for the simulated Raft server: storage, state machine, settings, RPCs and host interface.
 
 The storage is the persistent state of the Raft paper (figure 2): term, vote, log and snapshot.
 
@@ -21,7 +21,7 @@ class Put(Struct, frozen=True, gc=False):
 
 
 class Configuration(Struct, frozen=True):
-    """The sorted names of the voters. A server uses a configuration as soon as it is in its log (Raft thesis, 4.1)."""
+    """Cluster membership as sorted voter names. Takes effect as soon as it is in a server's log (Raft thesis, 4.1)."""
 
     voters: tuple[str, ...]
 
@@ -32,7 +32,7 @@ class Configuration(Struct, frozen=True):
 
 
 class LogEntry(Struct, frozen=True, gc=False):
-    """An entry of the log.
+    """A Raft log entry.
 
     Attributes:
         term: The term of the leader that created the entry.
@@ -45,7 +45,7 @@ class LogEntry(Struct, frozen=True, gc=False):
 
 
 class RaftSnapshot(Struct, frozen=True):
-    """The state machine after `index`, and what the log needs to continue from there (Raft paper, figure 13).
+    """A snapshot of the state machine at `index`, with its log metadata (Raft paper, figure 13).
 
     Attributes:
         index: The index of the last entry that the snapshot includes.
@@ -67,9 +67,9 @@ class RaftLog:
 
     Attributes:
         entries: The entries from `base_index + 1` to `last_index`.
-        base_index: The index of the last compacted entry; 0 if nothing was compacted.
+        base_index: The index of the last compacted entry, or 0 if nothing was compacted.
         base_term: The term at `base_index`.
-        last_index: The index of the newest entry; `base_index` if `entries` is empty.
+        last_index: The index of the newest entry, or `base_index` if `entries` is empty.
         last_term: The term at `last_index`.
     """
 
@@ -111,16 +111,16 @@ class RaftLog:
 
 
 class Storage:
-    """The disk of a server. It survives crashes.
+    """A server's persistent state, which survives crashes.
 
     Args:
-        configuration: The first voters; empty for a server that joins an existing cluster.
+        configuration: The initial voters; empty for a server that joins an existing cluster.
 
     Attributes:
         term: The latest term that the server has seen.
-        voted_for: The candidate that got the vote in this term; "" for none.
+        voted_for: The candidate voted for in this term, or "".
         log: The entries that were not compacted.
-        snapshot: The latest snapshot; at first an empty snapshot with index 0.
+        snapshot: The latest snapshot; initially an empty snapshot with index 0.
         configurations: The index and value of each configuration that a truncation could restore, oldest first. The
             last is in use.
     """
@@ -150,9 +150,9 @@ class Storage:
         return next(configuration for at, configuration in reversed(self.configurations) if at <= index)
 
     def save_snapshot(self, snapshot: RaftSnapshot, trailing_entries: int) -> None:
-        """Save a snapshot of this server, and compact the log.
+        """Save a locally created snapshot and compact the log.
 
-        The last `trailing_entries` before the snapshot stay, so that a follower slightly behind needs no snapshot.
+        The last `trailing_entries` before the snapshot are kept, so that a slightly lagging follower needs no snapshot.
         """
         self.snapshot = snapshot
         while len(self.configurations) > 1 and self.configurations[1][0] <= snapshot.index:
@@ -196,7 +196,7 @@ class StateMachine:
 
 
 class RaftState(StrEnum):
-    """The role of a server, which the Raft paper calls its state (figure 4), spelt as in the documented API."""
+    """A server's role, called its state in the Raft paper (figure 4). Values match the Helios protocol."""
 
     FOLLOWER = "Follower"
     CANDIDATE = "Candidate"
@@ -204,15 +204,15 @@ class RaftState(StrEnum):
 
 
 class RaftSettings(Struct, frozen=True):
-    """The timing and limits of a server.
+    """Timeouts and limits for a Raft server.
 
     Attributes:
-        heartbeat_s: The period of the leader's heartbeats.
-        election_min_s: The minimum of the random election timeout.
-        election_max_s: The maximum of the random election timeout.
+        heartbeat_s: The heartbeat interval.
+        election_min_s: The lower bound of the random election timeout.
+        election_max_s: The upper bound of the random election timeout.
         snapshot_threshold: The number of applied entries between snapshots. Each server adds up to 40% at random.
-        trailing_entries: How many entries before a snapshot stay in the log, for followers that are slightly behind.
-        max_append_entries: The largest number of entries in one AppendEntries request.
+        trailing_entries: The number of log entries retained before a snapshot, for slightly lagging followers.
+        max_append_entries: The maximum number of entries in one AppendEntries request.
         check_quorum: Whether a leader steps down without a quorum, and voters that have a leader ignore elections. The
             Go gateway does neither.
     """
@@ -227,13 +227,13 @@ class RaftSettings(Struct, frozen=True):
 
 
 class _Rpc(Struct, frozen=True, gc=False):
-    """A request or its reply.
+    """Base class for RPC requests and replies.
 
     Attributes:
         sender: The name of the sending node.
         receiver: The name of the receiving node.
         term: The sender's current term.
-        request_id: Identifies the request among those of its sender. The reply repeats it.
+        request_id: An ID that is unique per sender, and is echoed in the reply.
     """
 
     sender: str
@@ -291,7 +291,7 @@ class VoteReply(_Rpc, frozen=True, gc=False):
 
 
 class InstallSnapshot(_Rpc, frozen=True, gc=False):
-    """Sends a whole snapshot to a follower that needs entries which the leader's log no longer has."""
+    """A leader's request to install a full snapshot, sent when a follower needs entries that were compacted."""
 
     snapshot: RaftSnapshot
 
@@ -303,7 +303,7 @@ class SnapshotReply(_Rpc, frozen=True, gc=False):
 
 
 class TimeoutNow(Struct, frozen=True, gc=False):
-    """Makes a follower start an election immediately, to transfer leadership to it (Raft thesis, 3.10).
+    """A leader's request that a follower start an election now, to transfer leadership (Raft thesis, 3.10).
 
     `sender` names the leader, and `receiver` the follower.
     """
@@ -319,7 +319,7 @@ Message = Request | Reply | TimeoutNow
 
 
 class NodeEnvironment(Protocol):
-    """What a Raft server needs from the node it runs on. These methods must not call the server."""
+    """Interface between a Raft server and its host node. Implementations must not call back into the server."""
 
     def send_request(self, request: Request) -> None:
         """Send a request. The network may drop, delay or duplicate it."""
@@ -337,7 +337,7 @@ class NodeEnvironment(Protocol):
         """Handle entries that this server has committed and applied as leader."""
 
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:
-        """Begin to write a snapshot to disk.
+        """Start writing a snapshot to disk.
 
         Call `Raft.finish_snapshot` when the write is complete, but never from within this method.
         """

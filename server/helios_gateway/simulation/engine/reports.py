@@ -1,4 +1,4 @@
-"""What a simulation reports: events as they happen, and a view of each node.
+"""Simulation output types: events and read-only views of node state.
 
 Times and durations whose names end in `_s` are in simulated seconds. `node` is the node that reports an event.
 """
@@ -11,9 +11,9 @@ class MetricView(Struct, frozen=True):
 
     Attributes:
         type: "counter", "gauge" or "histogram".
-        help: What the metric measures.
+        help: The metric's description.
         value: The current value. For a histogram, the total number of observations.
-        labels: The label values by name; None without labels.
+        labels: The label values by name, or None if there are no labels.
         observations: The latest samples of a histogram, oldest first; None for the other types.
     """
 
@@ -25,7 +25,7 @@ class MetricView(Struct, frozen=True):
 
 
 class StateChanged(Struct, frozen=True):
-    """The node changed its role at `at_s`, in simulated seconds: "Follower", "Candidate" or "Leader"."""
+    """Event for a role change at `at_s`, in simulated seconds. Roles are "Follower", "Candidate" and "Leader"."""
 
     at_s: float
     node: str
@@ -35,10 +35,10 @@ class StateChanged(Struct, frozen=True):
 
 
 class PeerChanged(Struct, frozen=True):
-    """A peer was added to a node's configuration, or removed from it.
+    """Event emitted when a peer is added to or removed from a node's configuration.
 
     Attributes:
-        at_s: When it happened, in simulated seconds.
+        at_s: The event time, in simulated seconds.
         node: The name of the reporting node.
         event_type: "added" or "removed".
         peer_id: The peer's name, such as "node2".
@@ -53,15 +53,15 @@ class PeerChanged(Struct, frozen=True):
 
 
 class SnapshotTaken(Struct, frozen=True):
-    """The node has written a snapshot of its own state.
+    """Event emitted when a node has written a snapshot of its own state.
 
     Attributes:
-        at_s: When it happened, in simulated seconds.
+        at_s: The event time, in simulated seconds.
         node: The name of the reporting node.
         index: The index of the last entry that the snapshot includes.
         term: The term of that entry.
         size_bytes: The size of the snapshot.
-        duration_ms: How long the write took.
+        duration_ms: The write duration.
     """
 
     at_s: float
@@ -73,10 +73,10 @@ class SnapshotTaken(Struct, frozen=True):
 
 
 class MetricsChanged(Struct, frozen=True):
-    """The simulated clients reported custom metrics to a node.
+    """Event emitted when the simulated clients report custom metrics to a node.
 
     Attributes:
-        at_s: When it happened, in simulated seconds.
+        at_s: The event time, in simulated seconds.
         node: The node's name.
         metrics: Only the metrics whose value changed, by name.
     """
@@ -87,7 +87,7 @@ class MetricsChanged(Struct, frozen=True):
 
 
 class Stopped(Struct, frozen=True):
-    """The node's process stopped at `at_s`, in simulated seconds. `reason` is "stop", "crash" or "removed"."""
+    """Event for a process stopping at `at_s`, in simulated seconds. `reason` is "stop", "crash" or "removed"."""
 
     at_s: float
     node: str
@@ -95,7 +95,7 @@ class Stopped(Struct, frozen=True):
 
 
 class Started(Struct, frozen=True):
-    """The node's process started at `at_s`, in simulated seconds."""
+    """Event for a node's process starting at `at_s`, in simulated seconds."""
 
     at_s: float
     node: str
@@ -105,11 +105,11 @@ SimulationEvent = StateChanged | PeerChanged | SnapshotTaken | MetricsChanged | 
 
 
 class RpcRecord(Struct, frozen=True):
-    """Round-trip times of one type of RPC. `last_ms` to `p99_ms` cover `recent_ms`, and are 0 if it is empty.
+    """Round-trip statistics for one RPC type. `last_ms` to `p99_ms` cover `recent_ms`, and are 0 if it is empty.
 
     Attributes:
         count: The total number of completed round trips.
-        error_count: The total number of requests without a reply in time.
+        error_count: The total number of timed-out requests.
         recent_ms: The durations of the last hundred round trips, oldest first.
         waited_s: The last hundred durations as the Go server would measure them. They include timed-out requests, which
             count as answered once the peer responds again.
@@ -137,10 +137,10 @@ class PeerRecord(Struct, frozen=True):
         request_vote: The round trips of RequestVote.
         install_snapshot: The round trips of InstallSnapshot.
         aggregated: The round trips of all three types.
-        last_contact_s: The simulated time of the last reply; None if there was none.
+        last_contact_s: The simulated time of the last reply, or None if there was none.
         reachable: False after three errors in a row.
-        consecutive_errors: Requests in a row that got no reply in time.
-        consecutive_refusals: Requests in a row that failed because nothing listens at the peer.
+        consecutive_errors: The number of consecutive timeouts.
+        consecutive_refusals: The number of consecutive refused connections.
     """
 
     address: str
@@ -171,12 +171,12 @@ class PeerView(Struct, frozen=True):
 
 
 class SessionRecord(Struct, frozen=True):
-    """One run of a node's process.
+    """One run of a node's process, from start to stop.
 
     Attributes:
-        start_s: The simulated time of the start.
-        end_s: The simulated time of the end; None while the process runs.
-        end_reason: "stop", "crash" or "removed"; None while the process runs.
+        start_s: The simulated start time.
+        end_s: The simulated end time, or None if still running.
+        end_reason: "stop", "crash" or "removed", or None if still running.
     """
 
     start_s: float
@@ -185,13 +185,13 @@ class SessionRecord(Struct, frozen=True):
 
 
 class SimulatedUptimeEvent(Struct, frozen=True):
-    """An event in the life of a node's process.
+    """A lifecycle event of a node's process.
 
     Attributes:
-        at_s: When it happened, in simulated seconds.
+        at_s: The event time, in simulated seconds.
         type: "start", "stop", "restart", "crash", "election" (won) or "demote".
         term: The node's term at that time.
-        reason: A few words, such as "after crash" or "won election"; "" for the first start.
+        reason: A short description, such as "after crash" or "won election"; "" for the first start.
     """
 
     at_s: float
@@ -201,7 +201,7 @@ class SimulatedUptimeEvent(Struct, frozen=True):
 
 
 class UptimeRecord(Struct, frozen=True):
-    """The last thousand runs of the process and the last hundred events, oldest first."""
+    """A node's uptime history: the last 1,000 runs and the last 100 events, oldest first."""
 
     sessions: tuple[SessionRecord, ...]
     events: tuple[SimulatedUptimeEvent, ...]
@@ -215,7 +215,7 @@ class SnapshotRecord(Struct, frozen=True):
         term: The term of that entry.
         size_bytes: The size of the snapshot.
         created_s: When the node stored the snapshot, in simulated seconds.
-        creation_ms: How long the write took; None if the leader sent the snapshot.
+        creation_ms: The write duration, or None if the leader sent the snapshot.
     """
 
     index: int
@@ -226,19 +226,19 @@ class SnapshotRecord(Struct, frozen=True):
 
 
 class NodeView(Struct, frozen=True):
-    """The state of a node at one point in time. For a stopped node, it is what its disk has.
+    """A point-in-time view of a node's state. For a stopped node, the values come from its disk.
 
     Attributes:
         id: The name, such as "node1".
         address: The address, such as localhost:8001.
-        is_running: Whether the process runs and is not frozen.
+        is_running: Whether the process is running and not frozen.
         role: "Follower", "Candidate" or "Leader".
         term: The current term.
         commit_index: The highest index that the node knows to be committed.
         last_applied: The highest applied index, which is behind `commit_index` only with a slow disk.
         last_log_index: The index of the last log entry.
         last_log_term: The term of the last log entry.
-        leader: The leader's name; "" if unknown.
+        leader: The leader's name, or "" if unknown.
         peers: The other members of the node's configuration, sorted.
         latency: The round trips by peer, sorted; only peers to which the node has sent a request since it started.
         uptime: The runs and events of the process.

@@ -1,6 +1,6 @@
-"""The simulation: a cluster that really runs Raft, its clients, and random faults.
+"""Simulator entry point: a cluster running the Raft algorithm, with a client workload and random faults.
 
-It is deterministic: the same seed and the same calls give exactly the same events.
+The simulation is deterministic: the same seed and the same calls give exactly the same events.
 """
 
 import math
@@ -20,7 +20,7 @@ from helios_gateway.simulation.engine.raft_interface import LogEntry, Put, RaftS
 from helios_gateway.simulation.engine.reports import MetricsChanged, MetricView, NodeView, SimulationEvent
 
 MAX_NODES: Final = 9
-"""A cluster starts with at most this many nodes. More nodes can be added later."""
+"""Maximum initial cluster size. More nodes can be added later."""
 START_TIMEOUT_S: Final = 600.0
 
 KEY_COUNT: Final = 2000
@@ -34,21 +34,21 @@ METRICS_INTERVAL_S: Final = 5.0
 CHAOS_RETRY_S: Final = 2.0
 TRANSFER_TIMEOUT_S: Final = 2.5
 DEMO_SETTINGS: Final = RaftSettings(snapshot_threshold=2_500)
-"""A node takes a snapshot only about every two minutes, so that snapshots do not fill the timeline."""
+"""Raft settings for the demo. Snapshots are taken only about every two minutes, to avoid cluttering the timeline."""
 
 
 class Simulation:
-    """A Raft cluster with clients. The constructor returns once all nodes follow a leader.
+    """A simulated Raft cluster with clients. The constructor returns once all nodes follow a leader.
 
     Args:
-        seed: The same seed and the same calls give exactly the same events.
-        nodes: The number of nodes at the start, 1 to `MAX_NODES`.
-        is_stable: True injects no random faults until `start_random_faults` is called.
-        favourite: The node that starts the first election, and so leads first; None leaves that to chance.
-        settings: The timing and limits of each server; None for the defaults.
-        network_profile: The properties of the network without faults; None for the defaults.
+        seed: The random seed. The same seed and calls give exactly the same events.
+        nodes: The initial number of nodes, 1 to `MAX_NODES`.
+        is_stable: Whether to suppress random faults until `start_random_faults` is called.
+        favourite: The node that starts the first election, and so becomes the first leader. Random if None.
+        settings: The timing and limits of each server, or None for the defaults.
+        network_profile: The baseline network characteristics, or None for the defaults.
         raft_class: `Raft`, or a subclass in a test.
-        inspect: Called with the cluster after each step, also during the start. Its exceptions reach the caller.
+        inspect: Called with the cluster after each step, including during startup. Exceptions propagate.
 
     Raises:
         ValueError: `nodes` is out of range.
@@ -71,7 +71,7 @@ class Simulation:
             raise ValueError(f"a simulation starts with 1 to {MAX_NODES} nodes, not {nodes}")
 
         self._event_queue = EventQueue()
-        # Each part has its own generator, so that the clients do not influence the network.
+        # Each component has its own generator, so that the clients do not influence the network.
         self._cluster = RaftCluster(
             self._event_queue,
             random.Random(f"{seed} servers"),
@@ -97,7 +97,7 @@ class Simulation:
         self._cluster.events.clear()
 
     def start_random_faults(self) -> None:
-        """Inject random faults from now on.
+        """Start injecting random faults.
 
         Call this at most once, and only if the simulation was created with `is_stable`. Each call adds another
         schedule of faults.
@@ -110,7 +110,10 @@ class Simulation:
         return self._event_queue.now
 
     def advance(self, seconds: float) -> list[SimulationEvent]:
-        """Advance the time, and return the events in order. Needs a finite number of seconds that is not negative."""
+        """Advance the simulation and return the resulting events in order.
+
+        `seconds` must be finite and non-negative.
+        """
         if not 0.0 <= seconds < math.inf:
             raise ValueError(f"time advances by a finite number of seconds, not {seconds}")
         self._run(seconds)
@@ -128,7 +131,7 @@ class Simulation:
         return self._cluster.take_events()
 
     def members(self) -> tuple[str, ...]:
-        """Return the names of all nodes, running or not, in the order of their numbers."""
+        """Return the names of all nodes, running or not, in numeric order."""
         return self._cluster.members()
 
     def view(self, node: str) -> NodeView:
@@ -137,7 +140,7 @@ class Simulation:
 
 
 class Clients:
-    """Simulates 10 to 40 client sessions that each send one write at a time to the leader, and report metrics.
+    """Simulated workload of 10 to 40 client sessions that each send one write at a time, and report metrics.
 
     The constructor schedules the work on the cluster's event queue, and replaces `cluster.on_committed`.
     """
@@ -152,7 +155,7 @@ class Clients:
         self._requests = 0
         self._errors = 0
         self._durations_s = deque[float](maxlen=REPORTED_DURATIONS)
-        self._pending: dict[int, tuple[float, int]] = {}  # the time of each request, and its session
+        self._pending: dict[int, tuple[float, int]] = {}  # (send time, session) by request ID
         self._period_s = rng.uniform(40.0, 70.0)
         self._phase = rng.uniform(0.0, math.tau)
         cluster.on_committed = self._on_committed
@@ -192,7 +195,7 @@ class Clients:
         self._last_request_id += 1
         request_id = self._last_request_id
         draw = self._rng.random()
-        # With the square, a few keys are written much more often than the others.
+        # Squaring skews the distribution towards a few hot keys.
         put = Put(request_id, int(draw * draw * KEY_COUNT), 200 + request_id * 37 % 600)
         if raft is None or not raft.propose(put):
             self._event_queue.schedule(self._event_queue.now + RETRY_S, self._send_request, session)
@@ -242,12 +245,13 @@ class Clients:
 
 
 class Chaos:
-    """Injects three kinds of random faults, each at its own pace, and only while the cluster is healthy.
+    """Random fault injector that only acts while the cluster is healthy.
 
-    A node joins for a while, a leader crashes, and leadership is transferred. After the start, they happen within 30,
-    100 and 150 seconds, so that a monitor of any one node sees a change of its role within three minutes.
+    Three faults run on independent schedules: a node joins temporarily, the leader crashes, and leadership is
+    transferred. They first occur within 30, 100 and 150 seconds respectively, so that a client monitoring any single
+    node sees a role change within three minutes.
 
-    The constructor schedules the first faults on the cluster's event queue, so there is nothing to call.
+    The constructor schedules the first faults on the cluster's event queue; no further calls are needed.
     """
 
     def __init__(self, cluster: RaftCluster, rng: random.Random) -> None:
@@ -318,6 +322,6 @@ class Chaos:
 
 
 def _last_leader_key(server: SimulatedNode) -> tuple[float, int]:
-    """Sort nodes by the time of their last leadership, those without one first."""
+    """Return a sort key that puts nodes that have not led first, followed by the least recent leaders."""
     last_leader_s = server.uptime.last_leader_s
     return (-1.0 if last_leader_s is None else last_leader_s, int(server.id.removeprefix("node")))
