@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the oldest Python on PATH that belongs to one of the given versions (by default, to a supported one) and can
+# Print the oldest Python on PATH that matches one of the given versions (default: all supported versions) and can
 # create virtual environments. Prints nothing if there is none.
 set -eu
 [ $# -gt 0 ] || set -- 3.11 3.12 3.13 3.14 3.15

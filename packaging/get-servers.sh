@@ -1,16 +1,16 @@
 #!/bin/sh
-# Unpacks the servers that the slow tests start from Debian into build/, without installing them. Works on Debian 12,
-# too, whose own versions are too old. etcd is the newest one that Debian has, or else that of the stable release.
+# Download Debian's packages of the servers used by the slow tests, and unpack them into build/ without installing.
+# Also works on Debian 12, whose own versions are too old. Uses Debian's newest etcd, falling back to stable.
 set -eu
 cd "$(dirname "$0")/.."
 build=$PWD/build
 log=$build/servers.log
 mkdir -p "$build"
 : >"$log"
-# The mirror that this machine uses.
+# Use the system's configured APT mirror.
 mirror=$(sed -n 's/^URIs: *//p; s/^deb \(\[[^]]*\] \)\{0,1\}\([^ ]*\).*/\2/p' /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list 2>/dev/null | head -n 1)
 
-# `unpack RELEASE NAME PROGRAM PACKAGE...`: fails unless PROGRAM runs on this machine.
+# `unpack RELEASE NAME PROGRAM PACKAGE...`: download and unpack packages. Fails if PROGRAM does not run.
 unpack() (
     work=$build/download/$1
     target=$build/$2
@@ -29,7 +29,7 @@ unpack() (
     "root/$program" --version && mv root "$target"
 ) >>"$log" 2>&1
 
-# `get RELEASES NAME PROGRAM PACKAGE...`: takes the first release that works.
+# `get RELEASES NAME PROGRAM PACKAGE...`: unpack from the first release that works.
 get() {
     releases=$1
     shift

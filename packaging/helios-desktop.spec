@@ -1,4 +1,4 @@
-# PyInstaller: both programs in one folder, with all that they need except system libraries.
+# PyInstaller spec that bundles both programs and all their dependencies, except system libraries, in one directory.
 # Called by make-packages.sh and windows/make-installer.sh, in an environment with the built wheel, without test
 # dependencies.
 
@@ -11,10 +11,10 @@ from PyInstaller.building.api import COLLECT, EXE, PYZ
 from PyInstaller.building.build_main import Analysis
 from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy_metadata
 
-sys.path.insert(0, SPECPATH)  # noqa: F821 - given by PyInstaller
-from helios_packaging.documents import bundled_distributions  # noqa: E402 - found through the line above
+sys.path.insert(0, SPECPATH)  # noqa: F821 - injected by PyInstaller
+from helios_packaging.documents import bundled_distributions  # noqa: E402 - needs the sys.path entry above
 
-ROOT = Path(SPECPATH).parent  # noqa: F821 - given by PyInstaller
+ROOT = Path(SPECPATH).parent  # noqa: F821 - injected by PyInstaller
 VERSION = version("helios-desktop")
 
 DISTRIBUTIONS = ("helios-desktop", *bundled_distributions())
@@ -24,19 +24,19 @@ SCRIPTS = {script.stem: script for script in sorted((ROOT / "packaging/launchers
 # Imported by some dependency, but never used here.
 EXCLUDED = ["IPython", "matplotlib", "pytest", "scipy", "setuptools", "tkinter"]
 
-# The hook for Qt loads it into every process, although the gateway and most commands do not need it, and the wheel of
-# PySide6 works without the hook. The other hook is for `multiprocessing`, which is not used.
+# The Qt hook loads Qt into every process, although the gateway and most commands do not need it, and the PySide6
+# wheel works without the hook. `multiprocessing` is not used.
 UNUSED_HOOKS = {"pyi_rth_pyside6", "pyi_rth_multiprocessing"}
 
 analysis = Analysis(
     [str(script) for script in SCRIPTS.values()],
-    # With their metadata, the versions of all distributions can be read.
+    # Include package metadata, so that versions can be looked up at runtime.
     datas=[
         *collect_data_files("helios_resources"),
         *collect_data_files("helios_gateway"),
         *chain(*map(copy_metadata, DISTRIBUTIONS)),
     ],
-    # The commands and the rules are imported by their names.
+    # Commands and rules are imported dynamically.
     hiddenimports=[
         *collect_submodules("helios_desktop.cli.commands"),
         *collect_submodules("helios_desktop.core.cluster.rules"),
@@ -51,14 +51,14 @@ archive = PYZ(analysis.pure)
 
 
 def program(name, script, **options):
-    """Return a program that runs one of `SCRIPTS`. The options are those of `EXE`."""
+    """Return an executable that runs one of `SCRIPTS`. `options` are passed to `EXE`."""
     unused = (SCRIPTS.keys() - {script}) | UNUSED_HOOKS
     scripts = [entry for entry in analysis.scripts if entry[0] not in unused]
     return EXE(archive, scripts, name=name, exclude_binaries=True, **options)
 
 
 def version_resource(description):
-    """Return what Windows shows in a file's properties. The description is its name in the taskbar."""
+    """Return the version resource shown in Windows file properties. `description` is the name in the taskbar."""
     from PyInstaller.utils.win32 import versioninfo  # only on Windows
 
     numbers = (*map(int, VERSION.split(".")), 0)
@@ -74,10 +74,10 @@ def version_resource(description):
 
 if sys.platform == "win32":
     icon = str(ROOT / "build/windows/helios-desktop.ico")
-    # With its own analysis, this small program does not get a copy of `archive`.
+    # Analyse this small helper separately, so that it does not embed a copy of `archive`.
     path_tool = Analysis([str(ROOT / "packaging/windows/helios-path.py")])
     programs = [
-        # A program either has a console or not. The commands need one, and the Start menu must not open one.
+        # An executable is either console or windowed. The CLI needs a console; the Start menu entry must not open one.
         program("helios-window", "helios-desktop", console=False, icon=icon, version=version_resource("Helios Desktop")),
         program("helios-desktop", "helios-desktop", icon=icon, version=version_resource("Helios Desktop")),
         program("helios-gateway", "helios-gateway", icon=icon, version=version_resource("Helios Gateway")),

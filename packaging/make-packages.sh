@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds everything into dist/: wheel, sdist, archives that run without Python, .deb and .rpm.
+# Build all release artifacts into dist/: wheel, sdist, standalone archives, .deb and .rpm.
 # Called by `make package`. The output of all tools goes to build/package/log.
 set -eu
 cd "$(dirname "$0")/.."
@@ -14,7 +14,7 @@ quietly() { "$@" >>"$log" 2>&1 || fail "$doing: $(tail -n 1 "$log") (details in 
 
 PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.system_check package >/dev/null
 
-# A separate environment, so that no test dependency gets into a package. pip compiles nothing, since PyInstaller does.
+# Use a separate environment to keep test dependencies out of the packages. Byte-compiling is left to PyInstaller.
 stamp=$work/venv/.locked
 wanted=$(cat packaging/app.lock packaging/tools.lock | cksum)
 if [ "$(cat "$stamp" 2>/dev/null)" != "$wanted" ]; then
@@ -22,7 +22,7 @@ if [ "$(cat "$stamp" 2>/dev/null)" != "$wanted" ]; then
     rm -rf "$work/venv"
     quietly "${PYTHON:-python3}" -m venv "$work/venv"
     quietly "$work/venv/bin/python" -m pip install --no-compile --require-hashes --no-deps -r packaging/app.lock -r packaging/tools.lock
-    # Plugins of Qt for other platforms, and one that would add half of GTK.
+    # Remove the Qt plugins for other platforms, and the theme plugin that would pull in much of GTK.
     (
         cd "$work"/venv/lib/python3*/site-packages/PySide6/Qt
         rm -rf translations plugins/egldeviceintegrations plugins/generic plugins/networkinformation plugins/tls \
@@ -46,7 +46,7 @@ esac
 FOLDER=$work/helios-desktop
 export VERSION SOURCE_DATE_EPOCH ARCH FOLDER
 
-# `archive NAME FOLDER`: packs the folder `helios-desktop` in FOLDER, under the name NAME.
+# `archive NAME FOLDER`: create a tarball of FOLDER/helios-desktop, renamed to NAME.
 archive() {
     tar --create --gzip --file "dist/$1-$VERSION-linux-$(uname -m).tar.gz" --directory "$2" \
         --transform "s,^helios-desktop,$1,S" \
@@ -68,7 +68,7 @@ quietly pyinstaller --noconfirm --distpath "$work" --workpath "$work/pyinstaller
 cp LICENSE "$work/files/LICENCES.txt" "$FOLDER"
 archive helios-desktop "$work"
 
-# This machine's Python needs its glibc, and servers often have an older one. The Python of conda-forge needs only 2.17.
+# The host's Python requires the host's glibc, and servers often have an older one. conda-forge's only needs 2.17.
 cli=$work/cli
 if command -v micromamba >/dev/null; then
     step "A folder without the window, for servers with glibc 2.28"
@@ -84,7 +84,7 @@ if command -v micromamba >/dev/null; then
         echo "$wanted" >"$cli/.locked"
     fi
     quietly "$cli/python/bin/python" -m pip install --no-compile --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
-    # Otherwise, PyInstaller would take the C++ library of this machine.
+    # Otherwise PyInstaller would bundle the host's C++ runtime.
     quietly env LD_LIBRARY_PATH="$PWD/$cli/python/lib" "$cli/python/bin/python" -m PyInstaller --noconfirm --distpath "$cli" \
         --workpath "$cli/pyinstaller" packaging/helios-desktop.spec
     cp LICENSE "$work/files/LICENCES.txt" "$cli/helios-desktop"

@@ -1,10 +1,10 @@
 #!/bin/sh
-# make-venv.sh PURPOSE FOLDER LOCK: adds to a virtual environment what it lacks for a purpose. Called by the Makefile.
+# make-venv.sh PURPOSE FOLDER LOCK: create or extend a virtual environment for a purpose. Called by the Makefile.
 #   server  both programs with the etcd, nats and uvloop extras, but without Qt
 #   demo    the app with the etcd extra; with Qt if its system libraries are available
-#   cluster the same, but with Qt only if there is a display, and the Raft library of the example
-#   test    the app, and what the quick tests need
-#   check   all of LOCK, of which the other packages are a part
+#   cluster like demo, plus the example's Raft library; with Qt only if there is a display
+#   test    the app and the quick tests' dependencies
+#   check   everything in LOCK, a superset of the above
 # Prints one message per problem; everything else goes to build/setup.log.
 set -eu
 cd "$(dirname "$0")/.."
@@ -16,7 +16,7 @@ lock=${3:-requirements.lock}
 
 fail() { echo "$1" >&2; exit 1; }
 
-# 3.11 to 3.15: the first that is there, PYTHON first.
+# Use the first available Python from 3.11 to 3.15, preferring $PYTHON.
 python=
 for candidate in "${PYTHON:-python3}" python3.15 python3.14 python3.13 python3.12 python3.11; do
     if "$candidate" -c 'import sys; sys.exit(not (3, 11) <= sys.version_info < (3, 16))' 2>/dev/null; then
@@ -29,9 +29,9 @@ done
 : >"$log"
 qt=$(PYTHONPATH=packaging "$python" -m helios_packaging.system_check "$purpose")
 
-# `same FILE WORDS`: whether FILE holds just these, as it was left when that part was done.
+# `same FILE VALUE`: check whether the stamp file written by a completed step contains exactly VALUE.
 same() { [ -f "$1" ] && [ "$(cat "$1")" = "$2" ]; }
-# uv is much quicker, but ignores pip's configuration, such as a company's index. So pip gets a second try.
+# uv is much faster, but ignores pip's configuration, such as a private index, so fall back to pip.
 install_packages() {
     if command -v uv >/dev/null && uv pip install --python "$venv/bin/python" --quiet --no-deps "$@"; then
         return
@@ -40,7 +40,7 @@ install_packages() {
     "$venv/bin/python" -m pip install --disable-pip-version-check --quiet --no-deps "$@"
 } >>"$log" 2>&1
 
-# With the patch release, because each has bugs of its own.
+# Include Python's patch version in the stamp, since each release has its own bugs.
 locked=$("$python" -c 'import sys; print(sys.version_info[:3])')$(cat "$lock" packaging/app.lock packaging/test.lock | cksum)
 if ! same "$venv/.locked" "$locked"; then
     rm -rf "$venv"
@@ -48,7 +48,7 @@ if ! same "$venv/.locked" "$locked"; then
     echo "$locked" >"$venv/.locked"
 fi
 
-# The environment only grows: each purpose leaves its lock there when it is done.
+# Installs are additive. Each purpose saves its lock file in the environment to mark it as installed.
 part=$venv/$purpose$qt.lock
 if [ ! -f "$part" ]; then
     printf '%s' "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. This can take two minutes, once "
@@ -61,13 +61,13 @@ if [ ! -f "$part" ]; then
     demo | cluster)
         [ "$purpose" = demo ] || sed -n '/^pysyncobj==/,/[^\\]$/p' "$lock"
         sed -f $filter -e '/^nats-py==/,/[^\\]$/d' -e '/^uvloop==/,/[^\\]$/d' packaging/app.lock
-        compile=--no-compile # it starts sooner if Python compiles only the modules that it imports
+        compile=--no-compile # compiling modules lazily on import makes the first start faster
         ;;
     esac >"$part.new"
-    # A dot every two seconds. A background job ignores Ctrl-C, so it watches this script.
+    # Print a progress dot every two seconds. Background jobs ignore Ctrl-C, so stop when this script exits.
     while sleep 2 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do printf .; done &
     install_packages $compile --require-hashes --requirement "$part.new" && mv "$part.new" "$part"
-    { kill $! && wait $!; } 2>/dev/null || true # the sh of macOS would report the job as terminated
+    { kill $! && wait $!; } 2>/dev/null || true # macOS's sh would report the job as terminated
     echo
     [ -f "$part" ] || fail "The locked packages could not be installed: $(sed '/^ERROR/q' "$log" | tail -n 1) (details in $log)"
 fi

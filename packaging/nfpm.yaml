@@ -56,7 +56,7 @@ overrides:
   deb:
     depends:
       - libc6 (>= 2.36)
-    # For the window. A server can omit them with --no-install-recommends.
+    # For the GUI. A server can omit them with --no-install-recommends.
     recommends: [libgl1, libegl1, libxcb1, libwayland-cursor0, fontconfig-config, shared-mime-info, desktop-file-utils]
   rpm:
     depends:

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs all tests with the lowest versions of packages that pyproject.toml allows, on the oldest Python.
+# Run all tests on the oldest supported Python, with the lowest dependency versions that pyproject.toml allows.
 set -eu
 cd "$(dirname "$0")/.."
 make build/uv/bin/uv

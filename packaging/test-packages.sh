@@ -1,8 +1,8 @@
 #!/bin/bash
-# Tests the packages in dist/: each is installed into a clean Debian, run, upgraded from an older version, and removed.
-# Run it as root. PARTS selects what is tested; the last lines of this file list them.
+# Test the packages in dist/: each is installed into a clean Debian, run, upgraded from an older version, and removed.
+# Run as root. Set PARTS to select tests; see the end of this file for the names.
 #
-# It runs in its own mount and process namespaces, so that all mounts and processes end with it.
+# Runs in its own mount and PID namespaces, so that all mounts and processes are cleaned up on exit.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -32,7 +32,7 @@ trap 'finish $?' EXIT
 
 step() { echo "  $*"; echo "== $*" >>"$log"; }
 
-# Mounts a fresh copy of a Debian release.
+# Mount a fresh copy of a Debian release.
 enter() {
     local base=$work/$1
     if [ ! -e "$base/etc/debian_version" ]; then
@@ -65,7 +65,7 @@ leave() {
     rm -rf --one-file-system "$root"
 }
 
-# Run a command in the clean system, without the environment of this one.
+# Run a command in the chroot, without the host's environment variables.
 clean=(chroot "$root" env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 DEBIAN_FRONTEND=noninteractive)
 inside() { "${clean[@]}" "$@" >>"$log" 2>&1; }
 output_of() { "${clean[@]}" "$@" 2>>"$log"; }
@@ -77,14 +77,14 @@ check_commands() {
     inside helios-gateway --config /etc/helios-gateway.toml --check-config
 }
 
-# The example recording, the fonts, the web page and the template of the report must be in the folder `$1`.
+# Check that the directory `$1` contains the example recording, fonts, icons and report template.
 check_resources() {
     step "resources"
     diff --recursive --exclude='*.py' --exclude=__pycache__ --exclude=docs resources/helios_resources "$1/_internal/helios_resources" >>"$log" ||
         fail "the resources of the package differ from the source"
 }
 
-# Starts the window on a virtual screen, waits until it is drawn, and saves a screenshot.
+# Start the GUI on a virtual display, wait until it has rendered, and save a screenshot.
 check_window() {
     step "window, $1.png"
     local folder=$work/screen number screen program attempts=0
@@ -111,7 +111,7 @@ check_window() {
     rm -r "$folder"
 }
 
-# `$1` lists the installed paths, one per line. Shared folders can remain.
+# Check that the installed paths listed in `$1`, one per line, were removed. Shared directories may remain.
 check_nothing_is_left() {
     step "check for remaining files"
     local path
@@ -123,7 +123,7 @@ check_nothing_is_left() {
     [ -d "$root/root/.local/share/helios-desktop/journals" ] || fail "the recordings of the user were removed"
 }
 
-# Builds packages with a lower version, and with a file that the current version does not have.
+# Build packages with a lower version, and with a file that the current version does not have.
 make_older() {
     local folder=build/package/older
     rm -rf "$folder"
@@ -168,7 +168,7 @@ try_deb() {
     check_commands "$version"
 }
 
-# Prints the commands and files of docs/how-to/recorder.md as a script, from the installation to the first login.
+# Convert the commands and files in docs/how-to/recorder.md to a script, from installation to first login.
 page_as_script() {
     awk '
         /^## / { wanted = /From a new machine/ }
@@ -181,7 +181,7 @@ page_as_script() {
     ' docs/how-to/recorder.md
 }
 
-# Runs test-service.sh in a system that is booted with systemd, and has no network.
+# Run test-service.sh in a systemd container without network access.
 try_service() {
     local cgroup=/sys/fs/cgroup/package-test code=0
     echo "The gateway as a service, as docs/how-to/recorder.md says"
@@ -200,7 +200,7 @@ FailureAction=exit
 Type=oneshot
 WorkingDirectory=/root
 Environment=HOME=/root LANG=C.UTF-8
-# The password, for each prompt on the terminal.
+# Answer every terminal prompt with the password.
 ExecStart=sh -c "while sleep 1; do echo correct horse || exit; done | script --quiet --return --command ./test-service.sh /dev/null"
 StandardOutput=append:/root/log
 StandardError=append:/root/log
@@ -223,7 +223,7 @@ END
     leave
 }
 
-# Red Hat's systems cannot be installed with debootstrap. On Debian, the dependencies have other names, so they are not
+# debootstrap cannot install Red Hat systems. Debian uses different package names, so dependencies are not
 # checked.
 try_rpm() {
     echo "The .rpm on $1, without its dependencies"
@@ -243,8 +243,8 @@ try_rpm() {
     check_nothing_is_left "$work/installed"
 }
 
-# The archive for servers must run with nothing but glibc 2.28 and itself. No Debian that can still be fetched is so old,
-# but conda-forge has that glibc for compilers.
+# The server archive must run with only glibc 2.28. No Debian release that old is still available,
+# but conda-forge provides that glibc as a compiler sysroot.
 try_cli() {
     local newest file=/tmp/demo.helios sysroot=$work/glibc
     echo "The archive without the window, on glibc 2.28"
@@ -257,12 +257,12 @@ try_cli() {
     mkdir -p "$root/proc" "$root/dev" "$root/tmp"
     cp -a "$sysroot"/*/sysroot/lib64 "$root"
     tar --extract --file "$cli_archive" --directory "$root"
-    cp "$root"/helios-desktop-cli/_internal/libz.so.1 "$root/lib64" # which each distribution has
+    cp "$root"/helios-desktop-cli/_internal/libz.so.1 "$root/lib64" # present on every distribution
     mount -t proc proc "$root/proc"
     mknod -m 666 "$root/dev/null" c 1 3
     check_resources "$root/helios-desktop-cli"
     step "no file needs a newer glibc"
-    # objdump fails for all files that are no programs or libraries.
+    # objdump fails on files that are not executables or libraries.
     newest=$({ find "$root/helios-desktop-cli" -type f -exec objdump -T {} + 2>/dev/null || true; } |
         grep -o 'GLIBC_[0-9.]*' | sort -uV | tail -n 1)
     [ "$(printf 'GLIBC_2.28\n%s\n' "$newest" | sort -V | tail -n 1)" = GLIBC_2.28 ] || fail "a file needs $newest"
@@ -288,7 +288,7 @@ for part in $parts; do
         cli) try_cli ;;
         service) try_service ;;
         rpm) try_rpm bookworm ;;
-        *) try_deb "$part" ;; # a release of Debian
+        *) try_deb "$part" ;; # a Debian release name
     esac
 done
 rm -rf "$work/packages"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs all tests on each of the given Python versions.
+# Run all tests on each of the given Python versions.
 set -eu
 cd "$(dirname "$0")/.."
 for version in "$@"; do

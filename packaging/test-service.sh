@@ -1,7 +1,7 @@
 #!/bin/bash
-# Follows docs/how-to/recorder.md as an administrator would, on a new machine with systemd. Called by test-packages.sh, which
-# enters the password at each prompt. The cluster is an etcd of Debian that requires client certificates.
-# Then it uses each way to a cluster, with the installed program and with the archive for servers.
+# Follow docs/how-to/recorder.md as an administrator would, on a new machine with systemd. Called by test-packages.sh, which
+# enters the password at each prompt. The cluster is Debian's etcd, configured to require client certificates.
+# Then test each way of connecting to a cluster, with both the installed package and the server archive.
 set -euxo pipefail
 cd /root
 
@@ -9,7 +9,7 @@ ip address add 10.0.0.1/32 dev lo
 echo "127.0.0.1 localhost recorder.example $(hostname)" >/etc/hosts
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=orders -keyout orders-ca.key -out orders-ca.crt
 for name in server client; do
-    # Without a common name, which etcd would take for the name of a user.
+    # Omit the common name, which etcd would treat as a username.
     openssl req -newkey rsa:2048 -nodes -subj /O=orders -addext subjectAltName=IP:10.0.0.1,IP:127.0.0.1 -keyout "orders-$name.key" |
         openssl x509 -req -copy_extensions copy -CA orders-ca.crt -CAkey orders-ca.key -out "orders-$name.crt"
 done
@@ -24,7 +24,7 @@ ETCD_CLIENT_CERT_AUTH=true
 END
 systemctl restart etcd
 
-# It shows the cluster until it is ended.
+# The documented command runs until interrupted, so add a timeout.
 helios-desktop() { timeout --foreground 10 /usr/bin/helios-desktop "$@" || [ $? = 124 ]; }
 . ./page.sh
 unset -f helios-desktop
@@ -40,7 +40,7 @@ ls /usr/share/helios-desktop/helios-{rules.yml,dashboard.json}
 systemctl stop helios-gateway
 [ "$(systemctl show --property Result --value helios-gateway)" = success ]
 
-# This machine becomes a control plane node of kubeadm.
+# Mimic a kubeadm control plane node.
 pki=/etc/kubernetes/pki/etcd
 install -D orders-ca.crt $pki/ca.crt
 for kind in crt key; do install -m 600 "orders-client.$kind" "$pki/healthcheck-client.$kind"; done

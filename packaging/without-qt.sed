@@ -1,4 +1,4 @@
-# Removes the packages of the window from a lock, each with the lines of its hashes.
+# Remove the GUI packages and their hash lines from a lock file.
 /^dbus-fast==/,/[^\\]$/d
 /^pyqtgraph==/,/[^\\]$/d
 /^pyside6-essentials==/,/[^\\]$/d

@@ -1,1 +1,1 @@
-"""What `make` and the packages need to set up a machine, and to describe the program to it."""
+"""Build helpers that check system dependencies for `make` and generate files for the distribution packages."""

@@ -1,4 +1,7 @@
-"""`python -m helios_packaging FOLDER VERSION DATE`: write the generated files of the packages."""
+"""Generate the man pages, shell completions, icons and other supporting files for the distribution packages.
+
+Usage: `python -m helios_packaging FOLDER VERSION DATE`
+"""
 
 import gzip
 import subprocess
@@ -14,7 +17,7 @@ LINUX = Path(__file__).parents[1] / "linux"
 
 
 def main(folder: Path, version: str, date: str) -> None:
-    """Write the files into `folder`, which must not exist yet."""
+    """Write the generated files into `folder`, which must not exist yet."""
     (folder / "man").mkdir(parents=True)
     for name, page in documents.man_pages(version, date).items():
         # No timestamp, so that builds are reproducible.
@@ -33,7 +36,7 @@ def main(folder: Path, version: str, date: str) -> None:
 
 
 def metainfo(version: str, date: str) -> str:
-    """Return the AppStream metadata, which software centres show, with this release."""
+    """Return the AppStream metadata shown by software centres, with the release version and date filled in."""
     text = (LINUX / "helios-desktop.metainfo.xml").read_text(encoding="utf-8")
     return text.replace("@VERSION@", version).replace("@DATE@", date)
 

@@ -1,6 +1,6 @@
-"""The texts of the packages: man pages, completion for bash, zsh and fish, and the licences of the dependencies.
+"""Generate man pages, shell completions (bash, zsh, fish) and third-party licence texts for the packages.
 
-Man pages and completion follow from the click commands of both programs.
+Man pages and completions are derived from the click commands of both programs.
 """
 
 import json
@@ -42,15 +42,15 @@ _FILES: Final = {
 }
 
 _EXTRAS: Final = frozenset({"etcd", "nats", "uvloop"})
-"""The extras of this project that the packages include."""
+"""Project extras included in the packages."""
 _LGPL: Final = tuple(Path("/usr/share/common-licenses") / name for name in ("LGPL-3", "GPL-3"))
-"""The licence of Qt. Its wheels do not include the text, but Debian has it, and Wine reads it from there."""
+"""Paths to Qt's licence texts. Qt's wheels omit them, so Debian's copies are used, including under Wine."""
 _NOT_SHIPPED: Final = frozenset({"ca-certificates", "packaging", "pip", "setuptools", "tk", "tzdata", "wheel"})
-"""These come with the Python of conda-forge, but the packages take nothing from them."""
+"""Packages that come with conda-forge's Python but are not bundled."""
 
 
 def commands() -> Iterator[click.Context]:
-    """Yield a context for each command of both programs. Subcommands follow the command that they belong to."""
+    """Yield a click context for every command of both programs, with parents before their subcommands."""
     for name, program in _PROGRAMS.items():
         yield from _with_subcommands(click.Context(program, info_name=name))
 
@@ -64,11 +64,11 @@ def _with_subcommands(context: click.Context) -> Iterator[click.Context]:
 
 
 def man_pages(version: str, date: str) -> dict[str, str]:
-    """Return the text of each man page by its file name. `date` is the date of the build, as YYYY-MM-DD."""
+    """Return the man pages keyed by file name. `date` is the build date as YYYY-MM-DD."""
     pages = {}
     contexts = list(commands())
     for context in contexts:
-        # Otherwise click-man cuts the sentence off, with a function that click has deprecated.
+        # Otherwise click-man truncates the summary, using a deprecated click function.
         context.command.short_help = context.command.get_short_help_str(limit=120)
     for context in contexts:
         page = generate_man_page(context, version, date) + _section("FILES", _FILES[context.command_path.split()[0]])
@@ -83,7 +83,7 @@ def _section(title: str, entries: tuple[tuple[str, str], ...]) -> str:
 
 
 def completions() -> dict[str, str]:
-    """Return the completion scripts by their file names. They ask the program itself what can follow."""
+    """Return the shell completion scripts keyed by file name. The scripts query the program for candidates."""
     shells = {"{}": BashComplete, "_{}": ZshComplete, "{}.fish": FishComplete}
     return {
         file_name.format(name): shell(program, {}, name, completion_variable(name)).source()
@@ -93,7 +93,7 @@ def completions() -> dict[str, str]:
 
 
 def licences() -> str:
-    """Return the licence texts of all distributions that the packages include, and of a Python from conda-forge."""
+    """Return the licence texts of all bundled distributions, and of Python itself if it comes from conda-forge."""
     texts = [_licence(found) for _name, found in sorted(bundled_distributions().items())]
     return "\n\n\n".join([*texts, *_conda_licences()])
 
@@ -101,7 +101,7 @@ def licences() -> str:
 def bundled_distributions() -> dict[str, Distribution]:
     """Return the direct and indirect dependencies of this project by name.
 
-    Those that are not installed are left out, like Qt in the archive for servers.
+    Dependencies that are not installed, such as Qt in the server archive, are omitted.
     """
     found: dict[str, Distribution] = {}
     pending = [("helios-desktop", _EXTRAS)]

@@ -1,7 +1,7 @@
-"""The program's icon in all sizes, and screenshots of a virtual screen.
+"""Render the application icon at all sizes, and take screenshots of a virtual X display.
 
-`python -m helios_packaging.images FRAMEBUFFER PICTURE` saves a screenshot, and exits with 1 if the screen is empty.
-FRAMEBUFFER is the file that `Xvfb -fbdir` writes, in the format of X window dumps (XWD).
+`python -m helios_packaging.images FRAMEBUFFER IMAGE` saves a screenshot, and exits with 1 if the screen is blank.
+FRAMEBUFFER is the X window dump (XWD) file written by `Xvfb -fbdir`.
 """
 
 import struct
@@ -18,7 +18,7 @@ SIZES: Final = (16, 22, 24, 32, 48, 64, 128, 256, 512)
 _XWD_HEADER_FIELDS: Final = 25
 _XWD_COLOUR_BYTES: Final = 12
 _MIN_COLOURS: Final = 100
-"""A window has more colours than this, because of the smooth edges of its text."""
+"""Minimum number of colours in a non-blank screenshot. Antialiased text puts any window above this."""
 
 
 def write_icons(svg: Path, name: str, folder: Path) -> None:
@@ -43,7 +43,7 @@ def _write(renderer: QSvgRenderer, size: int, path: Path) -> None:
 
 
 def read_framebuffer(raw: bytes) -> QImage:
-    """Return the image in a window dump with 24 bits per pixel."""
+    """Decode a 24-bit X window dump."""
     header = struct.unpack_from(f">{_XWD_HEADER_FIELDS}I", raw)
     header_size = header[0]
     width = header[4]
@@ -55,7 +55,7 @@ def read_framebuffer(raw: bytes) -> QImage:
 
 
 def is_empty(image: QImage) -> bool:
-    """Return whether the image has hardly any colours."""
+    """Return whether the image is blank, based on its number of distinct colours."""
     columns = range(0, image.width(), 3)
     rows = range(0, image.height(), 3)
     return len({image.pixel(x, y) for x in columns for y in rows}) < _MIN_COLOURS

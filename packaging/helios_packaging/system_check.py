@@ -1,7 +1,9 @@
-"""`python -m helios_packaging.system_check PURPOSE`: check the system for `make`, before it downloads anything.
+"""Check for required system packages before `make` downloads anything.
 
-As root, it installs what is missing. Otherwise it names all of it in one command. It prints `qt` if Qt can run, and
-fails if PURPOSE cannot do without what is missing. It uses only the standard library.
+Usage: `python -m helios_packaging.system_check PURPOSE`
+
+Installs missing packages when run as root, and otherwise suggests a single install command. Prints `qt` if Qt can
+run, and fails if PURPOSE requires a missing package. Uses only the standard library.
 """
 
 import os
@@ -24,7 +26,7 @@ def main(purpose: str) -> str | None:
 
     def missing() -> tuple[list[str], list[str]]:
         invalidate_caches()
-        # Only Debian and Ubuntu put this module into a package of its own.
+        # Only Debian and Ubuntu package this module separately.
         venv = [] if find_spec("ensurepip") else [f"python3.{sys.version_info.minor}-venv"]
         return venv, [*missing_libraries().values()] if wants_qt else []
 
@@ -34,7 +36,7 @@ def main(purpose: str) -> str | None:
         _install(venv + qt)
         venv, qt = missing()
     command = install_command(venv + qt, prefix="" if is_root else "sudo ")
-    # PyInstaller only warns about libraries that it cannot find, and the window of the packages would not start.
+    # PyInstaller only warns about missing libraries, and the packaged GUI would then fail to start.
     if venv or (qt and purpose == "package"):
         return f"System packages are missing. Install them, then run make again:\n  {command}"
     if wants_qt and not qt:
@@ -45,7 +47,7 @@ def main(purpose: str) -> str | None:
 def _install(packages: list[str]) -> None:
     _say(f"Installing system packages: {' '.join(dict.fromkeys(packages))} …")
     command = f"export DEBIAN_FRONTEND=noninteractive; ({install_command(packages, prefix='')}) >>{LOG} 2>&1 </dev/null"
-    if subprocess.call(command, shell=True):  # noqa: S602 - all its words are our own
+    if subprocess.call(command, shell=True):  # noqa: S602 - no external input
         _say(f"They could not be installed (details in {LOG}).")
 
 

@@ -1,4 +1,4 @@
-"""The script that PyInstaller turns into the program `helios-desktop`."""
+"""PyInstaller entry point for the `helios-desktop` executable."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""The script that PyInstaller turns into the program `helios-gateway`."""
+"""PyInstaller entry point for the `helios-gateway` executable."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
 #!/bin/sh
-# Recordings and configuration remain, and so does the gateway's user, who owns some of these files.
+# Keep recordings and configuration, and the gateway's system user, which owns some of those files.
 set -e
 if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi

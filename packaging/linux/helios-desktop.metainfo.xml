@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The build inserts the release. -->
+<!-- The build fills in the release version and date. -->
 <component type="desktop-application">
   <id>helios-desktop</id>
   <name>Helios Desktop</name>

@@ -1,11 +1,11 @@
-# Alerting rules for the metrics of helios-gateway. The name of its scrape job must be helios-gateway.
-# The rules about clusters leave out `instance`, so that several recorders of one cluster raise one alert.
+# Prometheus alerting rules for helios-gateway. The scrape job must be named helios-gateway.
+# The cluster rules drop the `instance` label, so that several recorders of one cluster raise a single alert.
 groups:
   - name: helios-clusters
     interval: 5s
     rules:
       - alert: HeliosIncident
-        # It keeps the severity of the incident. Planned work is a notice.
+        # The alert inherits the incident's severity. Planned maintenance is a notice, and is excluded.
         expr: max by (cluster, cause, severity) (helios_cluster_open_incidents{severity!~"info|notice"}) > 0
         for: 10s
         annotations:
@@ -30,7 +30,7 @@ groups:
           summary: Prometheus cannot scrape helios-gateway.
           description: Check that it is running, and see the error on the Targets page of Prometheus.
       - alert: HeliosNotObserving
-        # Critical, because the alerts of the cluster end when their series do.
+        # Critical, because the cluster's alerts resolve when their series disappear.
         expr: helios_gateway_observing == 0
         for: 30s
         labels: {severity: critical}

@@ -1,11 +1,11 @@
 # shellcheck shell=bash
-# What the scripts of this folder share. They run on Debian 12, in the folder of the project.
+# Shared helpers for the Windows packaging scripts, which run on Debian 12 from the project root.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 fail() { echo "$(basename "$0"): $*" >&2; exit 1; }
 
-# `need PROGRAM...`: fails with one message that names all that is missing.
+# `need PROGRAM...`: fail with a single message that lists all missing programs.
 need() {
     local program missing=()
     for program in "$@"; do
@@ -18,12 +18,12 @@ sudo apt-get install --no-install-recommends binutils icoutils imagemagick nsis 
 
 project_version() { sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml; }
 
-# `create_conda_folder FOLDER PACKAGE...`: unpacks packages for Windows.
+# `create_conda_folder FOLDER PACKAGE...`: unpack Windows conda packages.
 create_conda_folder() {
     micromamba create --quiet --yes --platform win-64 --override-channels --channel conda-forge --prefix "$@"
 }
 
-# `make_installer VERSION FILE [OPTION...]`: packs what make-installer.sh has built. The options are those of makensis.
+# `make_installer VERSION FILE [OPTION...]`: package the output of make-installer.sh. Options are passed to makensis.
 make_installer() {
     makensis -V2 -INPUTCHARSET UTF8 "-DVERSION=$1" "-DOUT=$2" "-DWORK=$PWD/build/windows" "${@:3}" \
         packaging/windows/installer.nsi

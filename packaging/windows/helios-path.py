@@ -1,6 +1,6 @@
-"""`helios-path add|remove FOLDER`: change the user's PATH, for the installer.
+"""Windows installer helper that edits the user's PATH: `helios-path add|remove FOLDER`.
 
-The installer cannot do this itself, because a string of NSIS ends after 1 023 characters, and many a PATH is longer.
+The installer cannot do this itself, because NSIS strings are limited to 1,023 characters and PATH is often longer.
 """
 
 import ntpath
@@ -12,7 +12,7 @@ def _is_same_folder(first: str, second: str) -> bool:
 
 
 def with_folder(path: str, folder: str) -> str:
-    """Return the value of PATH with this folder at its end, unless it is there already."""
+    """Return the PATH value with `folder` appended, unless it is already present."""
     entries = path.split(";") if path else []
     if any(_is_same_folder(entry, folder) for entry in entries):
         return path
@@ -20,7 +20,7 @@ def with_folder(path: str, folder: str) -> str:
 
 
 def without_folder(path: str, folder: str) -> str:
-    """Return the value of PATH without this folder. All other entries stay as they were written."""
+    """Return the PATH value with `folder` removed. Other entries are preserved verbatim."""
     return ";".join(entry for entry in path.split(";") if not _is_same_folder(entry, folder))
 
 

@@ -1,10 +1,10 @@
-; The installer for Windows. It installs for one user, so it needs no administrator.
-; `make_installer` in common.sh defines VERSION, the file OUT, and the folder WORK with what was built.
-Target amd64-unicode ; Wine without its 32-bit half ignores the default kind, and exits with 0
+; Per-user Windows installer. Does not require administrator rights.
+; `make_installer` in common.sh defines VERSION, the output file OUT and the build directory WORK.
+Target amd64-unicode ; 64-bit-only Wine ignores the default 32-bit installer, and exits with 0
 ManifestDPIAware true
 RequestExecutionLevel user
 SetCompressor /SOLID lzma
-SetCompressorDictSize 32 ; three programs hold the same 18 MB
+SetCompressorDictSize 32 ; three executables embed the same 18 MB
 
 !include FileFunc.nsh
 !include Integration.nsh
@@ -13,7 +13,7 @@ SetCompressorDictSize 32 ; three programs hold the same 18 MB
 
 !define NAME "Helios Desktop"
 !define DEFAULT_FOLDER "$LOCALAPPDATA\Programs\${NAME}"
-!define BIN "$INSTDIR\bin" ; it is added to PATH, so the uninstaller is outside
+!define BIN "$INSTDIR\bin" ; added to PATH, so the uninstaller lives outside it
 !define WINDOW "${BIN}\helios-window.exe"
 !define CLASSES "Software\Classes"
 !define APP_ENTRY "Software\Microsoft\Windows\CurrentVersion\Uninstall\helios-desktop"
@@ -45,7 +45,7 @@ VIAddVersionKey LegalCopyright "MIT licence"
 !insertmacro MUI_UNPAGE_INSTFILES
 !insertmacro MUI_LANGUAGE English
 
-; All programs load this library, and Windows refuses to open a loaded one for writing.
+; Detect running instances: every executable loads this DLL, and Windows refuses to open a loaded DLL for writing.
 !macro WaitUntilClosed
     ${While} ${FileExists} "${BIN}\_internal\python3.dll"
         ClearErrors
@@ -79,7 +79,7 @@ VIAddVersionKey LegalCopyright "MIT licence"
     SendMessage ${HWND_BROADCAST} ${WM_SETTINGCHANGE} 0 "STR:Environment" /TIMEOUT=1000
 !macroend
 
-; With "--", a link cannot add options.
+; "--" prevents a link from injecting options.
 !macro OpenWithWindow CLASS TITLE
     WriteRegStr HKCU "${CLASSES}\${CLASS}" "" "${TITLE}"
     WriteRegStr HKCU "${CLASSES}\${CLASS}\DefaultIcon" "" "${WINDOW},0"
@@ -124,7 +124,7 @@ Section Files
 SectionEnd
 
 Section "Ways to start"
-    SetOutPath "$DOCUMENTS" ; the working folder of the shortcuts
+    SetOutPath "$DOCUMENTS" ; the shortcuts' working directory
     CreateShortcut "$SMPROGRAMS\${NAME}.lnk" "${WINDOW}"
     CreateShortcut "$SMPROGRAMS\${NAME} Demo.lnk" "${WINDOW}" "--demo"
     !insertmacro ChangePath add

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds dist/helios-desktop-VERSION-setup.exe, with PyInstaller under Wine, and NSIS.
+# Build dist/helios-desktop-VERSION-setup.exe using PyInstaller (under Wine) and NSIS.
 # The output of all tools goes to build/windows/log.
 # shellcheck source=packaging/windows/common.sh
 source "$(dirname "$0")/common.sh"
@@ -16,7 +16,7 @@ mkdir -p "$work" dist
 step() { doing=$1; echo "$1 …"; }
 quietly() { "$@" >>"$log" 2>&1 || fail "$doing: $(tail -n 1 "$log") (details in $log)"; }
 
-# PyInstaller looks for Python's libraries in PATH. With -P, it takes the installed wheel, and not the source.
+# PyInstaller looks for Python's libraries in PATH. -P makes it use the installed wheel, not the source tree.
 windows_python() {
     packaging/windows/with-wine.sh "$work/prefix" env "WINEPATH=Z:$python;Z:$python/Library/bin" PYTHONPATH=packaging \
         wine "$python/python.exe" -P "$@"
@@ -27,7 +27,7 @@ rm -rf "$python" "$work/files" "$work/wheel"
 quietly uv build --wheel --build-constraints packaging/app.lock --out-dir "$work/wheel"
 quietly packaging/windows/install-python.sh "$python" --require-hashes -r packaging/app.lock -r packaging/tools.lock
 quietly packaging/windows/install-python.sh "$python" "$work"/wheel/*.whl
-# The program is in English, draws without OpenGL, and leaves the network to Python.
+# Remove unused parts of Qt: the app is English-only, renders without OpenGL, and uses Python for networking.
 rm -r "$python"/Lib/site-packages/PySide6/{translations,opengl32sw.dll,plugins/{generic,networkinformation,tls}}
 
 step "Icons and licences"

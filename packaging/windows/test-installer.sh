@@ -1,5 +1,5 @@
 #!/bin/bash
-# Tests the installer in dist/, in a new Wine prefix: it is installed over an older version, used, and removed.
+# Test the installer in dist/ in a fresh Wine prefix: upgrade from an older version, run the app, and uninstall.
 # Run make-installer.sh first. The log and the screenshots are in build/windows/test.
 # shellcheck source=packaging/windows/common.sh
 source "$(dirname "$0")/common.sh"
@@ -23,7 +23,7 @@ start_menu="$app_data/Roaming/Microsoft/Windows/Start Menu/Programs"
 user_files=$app_data/Local/helios-desktop
 app_entry='HKCU\Software\Microsoft\Windows\CurrentVersion\Uninstall\helios-desktop'
 path_entry="C:\\users\\$(id -un)\\AppData\\Local\\Programs\\Helios Desktop\\bin"
-# Much longer than a string of NSIS, and with a variable that must not be expanded.
+# Much longer than the NSIS string limit, and contains a variable that must not be expanded.
 long_path="%USERPROFILE%\\bin$(printf ';C:\\tools\\number-%s' {1..200})"
 
 step() { echo "$*" | tee -a "$log"; }
@@ -34,7 +34,7 @@ output_of() { timeout 600 wine "$@" 2>&1 | tr -d '\r' | tee -a "$log"; }
 run() { output_of "$@" >/dev/null; }
 wait_until_all_have_ended() { timeout 120 wineserver --wait; }
 
-# `wait_for COMMAND...`: repeats the command until it succeeds.
+# `wait_for COMMAND...`: retry the command until it succeeds.
 wait_for() {
     local deadline=$((SECONDS + 180))
     until "$@"; do
@@ -43,11 +43,11 @@ wait_for() {
     done
 }
 
-# `registry_value KEY NAME`: prints the type and the value.
+# `registry_value KEY NAME`: print the type and the value.
 registry_value() { output_of reg query "$1" /v "$2" | sed -nE "s/^ +$2 +(REG_\w+) +/\1 /p"; }
 has_path() { [ "$(registry_value 'HKCU\Environment' Path)" = "REG_EXPAND_SZ $1" ]; }
 
-# `double_click FILE TITLE`: opens a file as the file manager does, and waits for a window with this title.
+# `double_click FILE TITLE`: open a file as the file manager does, and wait for a window with this title.
 double_click() {
     wine start /unix "$1" </dev/null >/dev/null 2>&1
     find_window "$2"
@@ -55,14 +55,14 @@ double_click() {
 
 find_window() { window=$(wait_for xdotool search --onlyvisible --limit 1 --name "$1" 2>>"$log"); }
 
-# `quit_window PICTURE`: saves a screenshot, and quits.
+# `quit_window NAME`: save a screenshot and quit the app.
 quit_window() {
-    sleep 8 # only for the picture
+    sleep 8 # only needed for the screenshot
     import -window "$window" "$work/$1.png"
     xdotool windowactivate --sync "$window" key ctrl+q
 }
 
-# `has_recorded_a_leader CLUSTER`: exports the timeline that the window has recorded.
+# `has_recorded_a_leader CLUSTER`: check whether the timeline recorded by the app contains a leader.
 has_recorded_a_leader() { [[ $(output_of helios-desktop export "$1" --format csv --out - || true) == *' leader, term '* ]]; }
 
 try_installing() {
@@ -185,7 +185,7 @@ END
     if grep -E 'ERROR|fatal' "$user_files/helios-desktop.log"; then fail "the app has logged an error"; fi
 }
 
-# This comes after all commands, because Wine 8 itself reads only the beginning of such a PATH.
+# Must run after all command tests, because Wine 8 truncates such a long PATH.
 try_long_path() {
     step "Install again, with a history and a long PATH"
     cp -a "$user_files" "$work/user-files"
@@ -222,7 +222,7 @@ try_custom_folder() {
     done
 }
 
-openbox >>"$log" 2>&1 & # it ends with the virtual screen
+openbox >>"$log" 2>&1 & # exits with the virtual display
 try_installing
 check_files
 try_start_menu

@@ -1,6 +1,6 @@
 #!/bin/bash
-# `with-wine.sh PREFIX COMMAND...`: runs a command with a Wine prefix and a virtual screen, and then ends that Wine.
-# PREFIX is an absolute folder, which is created if necessary.
+# `with-wine.sh PREFIX COMMAND...`: run a command with a Wine prefix and a virtual display, then shut Wine down.
+# PREFIX is an absolute directory path, which is created if necessary.
 # shellcheck source=packaging/windows/common.sh
 source "$(dirname "$0")/common.sh"
 need ld micromamba objdump wine xauth xvfb-run
@@ -11,23 +11,23 @@ if [ -z "${HAS_VIRTUAL_SCREEN:-}" ]; then
 fi
 
 export WINEPREFIX=$1 WINEDEBUG=-all
-# No downloads, no menu entries, and no debugger that waits after a crash. numpy aborts with Wine's own C library.
+# Disable downloads, menu entries and the blocking crash debugger. numpy aborts with Wine's built-in C runtime.
 export WINEDLLOVERRIDES='mscoree,mshtml,winemenubuilder.exe,winedbg.exe=;ucrtbase=n,b'
-# For file names. The programs still get the code page 1252.
+# Use UTF-8 for file names. Windows programs still get code page 1252.
 export LC_ALL=C.UTF-8
-# These are meant for the Python of Linux, and PYTHONUTF8 would hide mistakes.
+# These variables are meant for the host's Python, and PYTHONUTF8 would hide encoding bugs.
 unset "${!PYTHON@}"
 system=$WINEPREFIX/drive_c/windows/system32
 trap 'wineserver --kill || true; wineserver --wait' EXIT
 
-# `forward NAME`: makes a library that only forwards calls. Reads lines like "function = library.function".
+# `forward NAME`: build a forwarder DLL. Reads lines like "function = library.function".
 forward() {
     { echo EXPORTS; cat; } >"$WINEPREFIX/$1.def"
     ld -m i386pep --shared --entry 0 --output "$system/$1.dll" "$WINEPREFIX/$1.def"
 }
 
 # Windows has these libraries, which Qt, cryptography and numpy need. Wine 8 lacks them, or some of their functions.
-# They must be in the system's folder: from anywhere else, PyInstaller would ship them.
+# They must be in system32: PyInstaller would bundle them from any other location.
 add_system_libraries() {
     local icu=78 folder=$PWD/build/windows/system-libraries
     [ -e "$folder/ucrtbase.dll" ] || create_conda_folder "$folder" "icu=$icu" ucrt
@@ -38,12 +38,12 @@ add_system_libraries() {
 
 if [ ! -e "$WINEPREFIX/ready" ]; then
     mkdir -p "$WINEPREFIX"
-    # With the user's own home, Wine would link the folder Documents to it.
+    # Override HOME, or Wine would link Documents to the user's real home directory.
     HOME=$WINEPREFIX wine winecfg -v win10
     wineserver --wait
     add_system_libraries
     touch "$WINEPREFIX/ready"
 fi
 
-# Python for Windows does not start with a file of Linux as a stream, so it gets pipes.
+# Windows Python fails to start if a standard stream is a Linux file, so use pipes.
 true | "${@:2}" > >(cat) 2>&1
