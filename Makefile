@@ -1,11 +1,11 @@
-# The commands for developers. Each one first creates .venv, or adds what it lacks. `make` lists them.
+# Development tasks. Each target creates or updates .venv as needed. Run `make` to list the targets.
 .PHONY: help demo cluster server test check lint coverage docs bench package lock clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
 BIN = $(VENV)/bin
 UV = build/uv/bin/uv
-# The tests start the program hundreds of times, so it must be compiled only once, whatever the shell has set.
+# The tests start the application hundreds of times, so always cache bytecode, regardless of the shell's setting.
 export PYTHONDONTWRITEBYTECODE =
 
 help:
@@ -29,12 +29,12 @@ test: ## run the quick tests, in one to four minutes; ARGS are passed to pytest
 	@packaging/make-venv.sh test $(VENV)
 	$(BIN)/pytest $(ARGS)
 
-# Without its server, a test is skipped, or fails in CI.
+# Tests whose server is unavailable are skipped locally, and fail in CI.
 check: lint ## run all that `make test` leaves out: lint, docs, slow tests, and those with real servers
 	-@packaging/get-servers.sh
 	$(BIN)/pytest --tier slow $(ARGS)
 
-# Code for Linux is unreachable on the other systems. Each has its own cache, or the runs would invalidate each other's.
+# Linux-only code is unreachable on other platforms. Separate caches keep the runs from invalidating each other.
 MYPY_PRODUCT = $(BIN)/mypy --no-warn-unreachable helios_desktop server/helios_* resources
 lint: ## run ruff, import-linter, deptry, vulture, and mypy for Linux, macOS and Windows
 	@packaging/make-venv.sh check $(VENV)
@@ -70,11 +70,11 @@ $(UV):
 	$(PYTHON) -m venv build/uv
 	build/uv/bin/python -m pip install --quiet uv
 
-# The address of the index stays out of the files.
+# Keep the package index URL out of the lock files.
 COMPILE = $(UV) pip compile $(UPGRADE) --quiet --universal --generate-hashes --custom-compile-command "make lock" --no-annotate \
 	--no-emit-index-url --no-emit-find-links --python-version 3.11
 UPGRADE = --upgrade
-# The first lock decides the versions; the others follow it.
+# requirements.lock pins the versions, and constrains the other lock files.
 lock: $(UV) ## update the locked versions of all packages; UPGRADE= keeps those that still fit
 	$(COMPILE) --all-extras --group build pyproject.toml -o requirements.lock
 	$(COMPILE) --constraint requirements.lock --extra test --group build pyproject.toml -o packaging/test.lock

@@ -14,7 +14,7 @@ jobs:
   linux:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
-    # Debian, because the tests take etcd, NATS and Prometheus from it. Some make namespaces, which needs privileges.
+    # The tests use Debian's etcd, NATS and Prometheus packages. Some create namespaces, which requires privileges.
     container:
       image: debian:13
       options: --privileged --init
@@ -26,7 +26,7 @@ jobs:
           persist-credentials: false
       - run: .ci/run
 
-  # What a user gets today. A release of Python or of a package can break this without any commit.
+  # Test a fresh, unpinned install. A new Python or dependency release can break this without any commit.
   newest:
     runs-on: ubuntu-latest
     timeout-minutes: 15
@@ -55,7 +55,7 @@ jobs:
       run:
         shell: bash
     env:
-      # The event loop, closing and files differ most between systems, so their slow tests run here too.
+      # Event loop, shutdown and file handling vary most between platforms, so their slow tests run here too.
       SYSTEM_TESTS: >-
         tests/qt/test_loop.py
         tests/qt/test_loop_garbage.py
