@@ -10,7 +10,7 @@ export PYTHONDONTWRITEBYTECODE =
 
 help:
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-10s%s\n", $$1, $$2 }' Makefile
-	@echo "The lab and the other tools: $(BIN)/python -m tests.tools --help"
+	@echo "Lab and other developer tools: $(BIN)/python -m tests.tools --help"
 
 demo: ## open the app on a local demo cluster; without a display, run a short tour
 	@packaging/make-venv.sh demo $(VENV)
@@ -21,7 +21,7 @@ cluster: ## start a real Raft cluster of three PySyncObj nodes; try ARGS=--help
 	@packaging/make-venv.sh cluster $(VENV)
 	@exec $(BIN)/python server/examples/pysyncobj_cluster.py $(ARGS)
 
-server: ## install both programs without Qt, for a machine without a screen
+server: ## install both programs without Qt, for a headless server
 	@packaging/make-venv.sh server $(VENV)
 	@echo "helios-desktop and helios-gateway are in $(abspath $(BIN))"
 
@@ -30,7 +30,7 @@ test: ## run the quick tests, in one to four minutes; ARGS are passed to pytest
 	$(BIN)/pytest $(ARGS)
 
 # Tests whose server is unavailable are skipped locally, and fail in CI.
-check: lint ## run all that `make test` leaves out: lint, docs, slow tests, and those with real servers
+check: lint ## run everything that `make test` skips: lint, docs, slow tests and real-server tests
 	-@packaging/get-servers.sh
 	$(BIN)/pytest --tier slow $(ARGS)
 
@@ -75,11 +75,11 @@ COMPILE = $(UV) pip compile $(UPGRADE) --quiet --universal --generate-hashes --c
 	--no-emit-index-url --no-emit-find-links --python-version 3.11
 UPGRADE = --upgrade
 # requirements.lock pins the versions, and constrains the other lock files.
-lock: $(UV) ## update the locked versions of all packages; UPGRADE= keeps those that still fit
+lock: $(UV) ## update the locked versions of all packages; UPGRADE= keeps existing pins where possible
 	$(COMPILE) --all-extras --group build pyproject.toml -o requirements.lock
 	$(COMPILE) --constraint requirements.lock --extra test --group build pyproject.toml -o packaging/test.lock
 	$(COMPILE) --constraint requirements.lock --extra etcd --extra nats --extra uvloop --group build pyproject.toml -o packaging/app.lock
 	$(COMPILE) --constraint requirements.lock --group package -o packaging/tools.lock
 
-clean: ## delete .venv and everything that was built
+clean: ## delete .venv and all build output
 	rm -rf .venv build dist .mypy_cache .pytest_cache .ruff_cache .hypothesis

@@ -63,7 +63,7 @@ step "Icons, man pages and completion"
 rm -rf "$work/files"
 quietly env PYTHONPATH=packaging python -m helios_packaging "$work/files" "$VERSION" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)"
 
-step "A folder that runs without Python"
+step "Standalone bundle"
 quietly pyinstaller --noconfirm --distpath "$work" --workpath "$work/pyinstaller" packaging/helios-desktop.spec
 cp LICENSE "$work/files/LICENCES.txt" "$FOLDER"
 archive helios-desktop "$work"
@@ -71,7 +71,7 @@ archive helios-desktop "$work"
 # The host's Python requires the host's glibc, and servers often have an older one. conda-forge's only needs 2.17.
 cli=$work/cli
 if command -v micromamba >/dev/null; then
-    step "A folder without the window, for servers with glibc 2.28"
+    step "Headless bundle, for servers with glibc 2.28"
     if [ "$(cat "$cli/.locked" 2>/dev/null)" != "$wanted" ]; then
         rm -rf "$cli"
         quietly micromamba create --yes --prefix "$cli/python" --override-channels --channel conda-forge \

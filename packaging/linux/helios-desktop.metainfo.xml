@@ -10,7 +10,7 @@
   <description>
     <p>
       Helios Desktop monitors Helios clusters, with status panels, latency graphs and an event timeline.
-      It also watches etcd.
+      It also monitors etcd.
     </p>
     <ul>
       <li>All data is recorded, and one click shows the cluster at any past time</li>

@@ -33,7 +33,7 @@ VIAddVersionKey LegalCopyright "MIT licence"
 
 !define MUI_ICON "${WORK}/helios-desktop.ico"
 !define MUI_UNICON "${MUI_ICON}"
-!define MUI_WELCOMEPAGE_TEXT "This installs ${NAME} ${VERSION}, a monitor for Raft clusters, for you alone.$\n$\n\
+!define MUI_WELCOMEPAGE_TEXT "This installs ${NAME} ${VERSION}, a monitor for Raft clusters, for the current user.$\n$\n\
     It adds the app to the Start menu, and its commands to your PATH. An earlier version is replaced; your history and settings stay."
 !insertmacro MUI_PAGE_WELCOME
 !insertmacro MUI_PAGE_INSTFILES
@@ -54,7 +54,7 @@ VIAddVersionKey LegalCopyright "MIT licence"
             FileClose $0
             ${Break}
         ${EndIf}
-        MessageBox MB_RETRYCANCEL|MB_ICONEXCLAMATION "${NAME} is running. Quit it, also in the tray and in terminals, and try again." \
+        MessageBox MB_RETRYCANCEL|MB_ICONEXCLAMATION "${NAME} is running. Quit it, including in the tray and in terminals, and try again." \
             /SD IDCANCEL IDRETRY +2
         Abort "${NAME} is running. Nothing was changed."
     ${EndWhile}
@@ -73,7 +73,7 @@ VIAddVersionKey LegalCopyright "MIT licence"
     nsExec::Exec '"${BIN}\helios-path.exe" ${ACTION} "${BIN}"'
     Pop $0
     ${If} $0 != 0
-        MessageBox MB_ICONEXCLAMATION "Your PATH could not be changed. In the settings of Windows, search for “environment variables”, \
+        MessageBox MB_ICONEXCLAMATION "Your PATH could not be changed. In Windows Settings, search for “environment variables”, \
             and ${ACTION} this folder:$\n${BIN}" /SD IDOK
     ${EndIf}
     SendMessage ${HWND_BROADCAST} ${WM_SETTINGCHANGE} 0 "STR:Environment" /TIMEOUT=1000

@@ -36,7 +36,7 @@ icons=$work/files/icons/hicolor
 quietly icotool --create --output "$work/helios-desktop.ico" "$icons"/{16x16,24x24,32x32,48x48,64x64}/apps/*.png \
     --raw "$icons"/256x256/apps/*.png
 
-step "A folder that runs without Python"
+step "Standalone bundle"
 quietly windows_python -m PyInstaller --noconfirm --clean --distpath "Z:$work" --workpath "Z:$work/pyinstaller" \
     packaging/helios-desktop.spec
 

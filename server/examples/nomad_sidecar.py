@@ -46,7 +46,7 @@ def main() -> None:
     """Serve until Ctrl+C."""
     parser = argparse.ArgumentParser(description="Serve one Nomad server to Helios Desktop.")
     parser.add_argument("nomad_url", help="the server's HTTP address, such as http://127.0.0.1:4646")
-    parser.add_argument("--port", type=int, default=8080, help="the port of the gateway")
+    parser.add_argument("--port", type=int, default=8080, help="the gateway port")
     options = parser.parse_args()
     admins = {"admin": os.environ.get("HELIOS_PASSWORD") or parser.error("set HELIOS_PASSWORD")}
     try:

@@ -211,7 +211,7 @@ def run_node(cluster: Cluster, address: str, session: int) -> None:
                 parent.join(5)
     except OSError as error:
         advice = 'Choose other ports, as in: make cluster ARGS="--port 9000"'
-        sys.exit(f"{node.name} cannot open the port of its gateway: {error.__cause__ or error}. {advice}")
+        sys.exit(f"{node.name} cannot open its gateway port: {error.__cause__ or error}. {advice}")
 
 
 def say(text: str) -> None:
@@ -242,7 +242,7 @@ class Supervisor:
                 del self.running[address]
                 if code > 0:  # the node has printed the reason
                     sys.exit(code)
-                say(f"{name} has ended. Start it again with: kill -USR1 {os.getpid()}")
+                say(f"{name} has exited. Restart it with: kill -USR1 {os.getpid()}")
             if should_start and address not in self.running:
                 pid = self._start(address)
                 say(f"{name} is process {pid}. Kill: kill -9 {pid}  Freeze: kill -STOP {pid}  Thaw: kill -CONT {pid}")
@@ -309,7 +309,7 @@ def main() -> None:
     names = {address: f"node{number}" for number, address in enumerate(free_addresses(options.nodes), 1)}
     gateways = ",".join(f"localhost:{options.port + number}" for number in range(options.nodes))
     program = os.path.relpath(Path(sys.executable).with_name("helios-desktop"))
-    say(f"Open the window with: HELIOS_PASSWORD=admin123 {program} {gateways} --user admin")
+    say(f"Open the app with: HELIOS_PASSWORD=admin123 {program} {gateways} --user admin")
     say("Ctrl+C stops the cluster, and deletes its data.")
 
     with tempfile.TemporaryDirectory(prefix="pysyncobj-") as folder, contextlib.suppress(KeyboardInterrupt):

@@ -183,7 +183,7 @@ class NodeGateway:
 
 def _accounts(admins: Mapping[str, str], viewers: Mapping[str, str]) -> FixedAccounts:
     if not (admins or viewers) or admins.keys() & viewers.keys():
-        raise ValueError("admins and viewers need at least one user together, and cannot have one in common")
+        raise ValueError("at least one user is required in admins or viewers, and no user can be in both")
     passwords = {}
     for role, users in ((AccountRole.ADMIN, admins), (AccountRole.READONLY, viewers)):
         for username, password in users.items():

@@ -401,7 +401,7 @@ class Gateway:
         )
 
     def _on_task_failed(self, error: BaseException) -> None:
-        _log.critical("a task of the server failed; all sockets are closed", exc_info=error)
+        _log.critical("a server task failed; all sockets are closed", exc_info=error)
         # Without its tasks the cluster is stalled, so the health checks must fail.
         self.health.has_failed = True
         self._close_sockets()

@@ -98,7 +98,7 @@ def _is_gateway_error(record: logging.LogRecord) -> bool:
     error = record.exc_info[1] if record.exc_info else None
     if not isinstance(error, HttpProcessingError | web.RequestPayloadError):
         return True
-    REQUEST_LOG.info("received something that is not an HTTP request: %s", type(error).__name__)
+    REQUEST_LOG.info("received data that is not an HTTP request: %s", type(error).__name__)
     return False
 
 

@@ -216,7 +216,7 @@ async def keep_running(
                 pause_s = FIRST_PAUSE_S
             else:
                 pause_s = min(2 * pause_s, MAX_PAUSE_S)
-            _log.error("%s failed (%s), and starts again in %.0f s", name, error_name(error), pause_s)
+            _log.error("%s failed (%s); restarting in %.0f s", name, error_name(error), pause_s)
             loop.call_soon(on_failure, error, pause_s)  # as a callback, so its errors are reported instead of raised
         else:
             return

@@ -117,7 +117,7 @@ async def test_wrong_key_raises_and_is_not_sent(gateway: NodeGateway, message_ty
         ({"admins": {"ada": None}}, "the password of ada must be"),
         ({"admins": {"ada": "short"}}, "8 to 1024 bytes"),
         ({"admins": {"ada\n": PASSWORD}}, "name"),
-        ({"viewers": {"ada": PASSWORD}}, "in common"),
+        ({"viewers": {"ada": PASSWORD}}, "in both"),
         ({"host": "0.0.0.0"}, "unencrypted"),
         ({"host": "0.0.0.0", "tls": ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)}, "allowed_hosts"),
     ],

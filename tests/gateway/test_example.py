@@ -66,7 +66,7 @@ def test_killed_node_is_reported_and_started_again_only_on_request(
 ) -> None:
     def check() -> list[str]:
         supervisor.check()
-        return re.findall(r"node1 (is process|has ended)", capsys.readouterr().out)
+        return re.findall(r"node1 (is process|has exited)", capsys.readouterr().out)
 
     on_ctrl_c = signal.getsignal(signal.SIGINT)
     supervisor = example.Supervisor(cluster)
@@ -78,7 +78,7 @@ def test_killed_node_is_reported_and_started_again_only_on_request(
         assert check() == []
         os.kill(supervisor.running[address].pid, signal.SIGKILL)
         supervisor.running[address].join()
-        assert [check(), check()] == [["has ended"], []]
+        assert [check(), check()] == [["has exited"], []]
         supervisor.request_start()
         assert check() == ["is process"]
         assert supervisor.sessions[address] == 2
@@ -148,7 +148,7 @@ async def test_port_in_use_ends_the_cluster_with_advice(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         async with running_example(tmp_path, "--nodes", "1", "--port", str(taken.getsockname()[1])) as running:
             assert await running.process.wait() == 1
-    assert re.search(r"node1 cannot open the port of its gateway: .* Choose other ports", running.output)
+    assert re.search(r"node1 cannot open its gateway port: .* Choose other ports", running.output)
 
 
 @pytest.mark.slow

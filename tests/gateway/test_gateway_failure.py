@@ -19,4 +19,4 @@ async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCa
         async with asyncio.timeout(60):
             await served.gateway.failed.wait()
         await close_of(ws)
-    assert "a task of the server failed" in caplog.text
+    assert "a server task failed" in caplog.text

@@ -50,10 +50,10 @@ class Example:
 
     async def kill(self, *nodes: str) -> None:
         """Kill the nodes, and wait until the example has noticed it."""
-        ended = self.output.count("has ended") + len(nodes)
+        ended = self.output.count("has exited") + len(nodes)
         for node in nodes:
             os.kill(self.pids[node], signal.SIGKILL)
-        await until(lambda: self.output.count("has ended") == ended)
+        await until(lambda: self.output.count("has exited") == ended)
 
     def start_again(self) -> None:
         """Do what the example says."""

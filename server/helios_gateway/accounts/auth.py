@@ -95,7 +95,7 @@ class TokenLifetimes(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
 
     life_s: Annotated[PositiveInt, setting_info("Access token")] = 900
     refresh_life_s: Annotated[PositiveInt, setting_info("Refresh token, which can be used once")] = 12 * 3600
-    key_life_s: Annotated[PositiveInt, setting_info("Signing key, which still verifies afterwards")] = 24 * 3600
+    key_life_s: Annotated[PositiveInt, setting_info("Signing key; issued tokens stay valid after rotation")] = 24 * 3600
 
 
 class SessionState(enum.Enum):

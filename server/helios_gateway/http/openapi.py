@@ -259,13 +259,11 @@ OPERATIONS: Final = (
         },
         status=101,
     ),
-    Operation(
-        (CLUSTERS_PATH,), "get", "The clusters, with the prefix of their paths", ClusterNames, errors=_TOKEN_ERRORS
-    ),
+    Operation((CLUSTERS_PATH,), "get", "List the clusters and their path prefixes", ClusterNames, errors=_TOKEN_ERRORS),
     Operation(
         (RECORDING_PATH,),
         "get",
-        "What was recorded of a real cluster in a time range, as a .helios file",
+        "Download a time range of a real cluster's recording as a .helios file",
         None,
         query={"since": "Start, in nanoseconds since the epoch.", "until": "End, at most an hour later."},
         errors={
@@ -273,7 +271,7 @@ OPERATIONS: Final = (
             204: "Nothing was recorded in this period",
             400: "The time range is missing or invalid",
             500: "The recording cannot be read",
-            503: "The queue of requests is full, or too slow: repeat the request after Retry-After",
+            503: "The request queue is full or timed out: retry after Retry-After",
         },
     ),
     _get(RestCall.STATUS, "The node's view of the cluster", NodeStatus),
@@ -295,7 +293,7 @@ OPERATIONS: Final = (
     Operation(
         (METRICS_PATH,),
         "get",
-        "Metrics for Prometheus; accepts the fixed metrics token, and without one needs no token on this machine",
+        "Prometheus metrics; accepts the static metrics token. If none is configured, local clients need no token",
         security=("bearer", "metrics", ""),
         errors=_TOKEN_ERRORS,
     ),

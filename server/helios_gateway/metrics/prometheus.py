@@ -44,7 +44,7 @@ class Exposition(Collector):
         gauges = self.gauges
         yield _gauge("ready", "1 if /readyz returns 200", gauges.is_ready)
         yield _gauge("connections", "Open connections of any kind", gauges.connections)
-        yield _gauge_by_label("sockets", "Open sockets, by the node that they watch", "node", gauges.sockets)
+        yield _gauge_by_label("sockets", "Open sockets, by monitored node", "node", gauges.sockets)
         yield _gauge_by_label("node_running", "1 if the simulated node is running", "node", gauges.running)
         yield from self.further
         yield from PROCESS_COLLECTOR.collect()  # memory, CPU time and open files, if the system provides them

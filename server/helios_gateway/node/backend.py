@@ -77,7 +77,7 @@ class NodeBackend:
         if message_type in self._failing:
             return
         self._failing.add(message_type)
-        _log.error("the %s function failed; this is not logged again until it has worked", message_type, exc_info=error)
+        _log.error("the %s function failed; repeats are not logged until it succeeds", message_type, exc_info=error)
         # Do not send the exception text to clients, since it may contain secrets.
         if "status" not in self._failing:
             self.publish(ServerError(f"Failed to retrieve {message_type}"))

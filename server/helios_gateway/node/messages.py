@@ -35,7 +35,7 @@ _OPTIONAL_METRIC_KEYS: Final = ("help", "labels", "value", "count", "sum", "obse
 _STATE: Final = "Leader|Follower|Candidate|Learner", "Leader, Follower, Candidate or Learner"
 _PATTERNS: Final = {
     **dict.fromkeys(("state", "old_state", "new_state"), _STATE),
-    **dict.fromkeys(("node_id", "peer_id"), (".+", "a text that is not empty")),
+    **dict.fromkeys(("node_id", "peer_id"), (".+", "a non-empty string")),
     **dict.fromkeys(("term", "commit_index", "last_applied", "index"), (r"\d+(\.0)?", "a whole number, at least 0")),
     **dict.fromkeys(("current_uptime", "total_uptime"), (r"(\d+(\.\d+)?(h|m|s|ms))+", "like '90s' or '1h30m0s'")),
     "event_type": ("added|removed", "added or removed"),

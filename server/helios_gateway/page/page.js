@@ -10,7 +10,7 @@ const PATHS = {
 const LOST = ["unreachable", "partitioned"];
 const REFRESH = "helios-refresh-token";
 const TIME = { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", second: "2-digit", hour12: false };
-const FORBIDDEN = "This account is not allowed to watch this server's clusters.";
+const FORBIDDEN = "This account is not allowed to monitor this server's clusters.";
 // Idle timeout (the gateway sends an overview every second). Also applies to connection attempts and requests.
 const TIMEOUT_MS = 10_000;
 

@@ -180,7 +180,7 @@ async def test_page_does_not_reconnect_after_a_sign_out(page: Page) -> None:
 
 async def test_account_that_cannot_watch_gets_an_error(page: Page) -> None:
     await log_in(page, "viewer", "viewer123")
-    await page.until("document.getElementById('login-error').textContent.includes('not allowed to watch')")
+    await page.until("document.getElementById('login-error').textContent.includes('not allowed to monitor')")
 
 
 @pytest.mark.parametrize("cluster", [NamedByAnAttacker], indirect=True)
