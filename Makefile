@@ -1,16 +1,16 @@
-# The commands for developers. Each one first creates .venv, or adds what it lacks. `make` lists them.
+# Development tasks. Each target creates or updates .venv as needed. Run `make` to list the targets.
 .PHONY: help demo cluster server test check lint coverage docs bench package lock clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
 BIN = $(VENV)/bin
 UV = build/uv/bin/uv
-# The tests start the program hundreds of times, so it must be compiled only once, whatever the shell has set.
+# The tests start the application hundreds of times, so always cache bytecode, regardless of the shell's setting.
 export PYTHONDONTWRITEBYTECODE =
 
 help:
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-10s%s\n", $$1, $$2 }' Makefile
-	@echo "The lab and the other tools: $(BIN)/python -m tests.tools --help"
+	@echo "Lab and other developer tools: $(BIN)/python -m tests.tools --help"
 
 demo: ## open the app on a local demo cluster; without a display, run a short tour
 	@packaging/make-venv.sh demo $(VENV)
@@ -21,7 +21,7 @@ cluster: ## start a real Raft cluster of three PySyncObj nodes; try ARGS=--help
 	@packaging/make-venv.sh cluster $(VENV)
 	@exec $(BIN)/python server/examples/pysyncobj_cluster.py $(ARGS)
 
-server: ## install both programs without Qt, for a machine without a screen
+server: ## install both programs without Qt, for a headless server
 	@packaging/make-venv.sh server $(VENV)
 	@echo "helios-desktop and helios-gateway are in $(abspath $(BIN))"
 
@@ -29,12 +29,12 @@ test: ## run the quick tests, in one to four minutes; ARGS are passed to pytest
 	@packaging/make-venv.sh test $(VENV)
 	$(BIN)/pytest $(ARGS)
 
-# Without its server, a test is skipped, or fails in CI.
-check: lint ## run all that `make test` leaves out: lint, docs, slow tests, and those with real servers
+# Tests whose server is unavailable are skipped locally, and fail in CI.
+check: lint ## run everything that `make test` skips: lint, docs, slow tests and real-server tests
 	-@packaging/get-servers.sh
 	$(BIN)/pytest --tier slow $(ARGS)
 
-# Code for Linux is unreachable on the other systems. Each has its own cache, or the runs would invalidate each other's.
+# Linux-only code is unreachable on other platforms. Separate caches keep the runs from invalidating each other.
 MYPY_PRODUCT = $(BIN)/mypy --no-warn-unreachable helios_desktop server/helios_* resources
 lint: ## run ruff, import-linter, deptry, vulture, and mypy for Linux, macOS and Windows
 	@packaging/make-venv.sh check $(VENV)
@@ -70,16 +70,16 @@ $(UV):
 	$(PYTHON) -m venv build/uv
 	build/uv/bin/python -m pip install --quiet uv
 
-# The address of the index stays out of the files.
+# Keep the package index URL out of the lock files.
 COMPILE = $(UV) pip compile $(UPGRADE) --quiet --universal --generate-hashes --custom-compile-command "make lock" --no-annotate \
 	--no-emit-index-url --no-emit-find-links --python-version 3.11
 UPGRADE = --upgrade
-# The first lock decides the versions; the others follow it.
-lock: $(UV) ## update the locked versions of all packages; UPGRADE= keeps those that still fit
+# requirements.lock pins the versions, and constrains the other lock files.
+lock: $(UV) ## update the locked versions of all packages; UPGRADE= keeps existing pins where possible
 	$(COMPILE) --all-extras --group build pyproject.toml -o requirements.lock
 	$(COMPILE) --constraint requirements.lock --extra test --group build pyproject.toml -o packaging/test.lock
 	$(COMPILE) --constraint requirements.lock --extra etcd --extra nats --extra uvloop --group build pyproject.toml -o packaging/app.lock
 	$(COMPILE) --constraint requirements.lock --group package -o packaging/tools.lock
 
-clean: ## delete .venv and everything that was built
+clean: ## delete .venv and all build output
 	rm -rf .venv build dist .mypy_cache .pytest_cache .ruff_cache .hypothesis

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The build inserts the release. -->
+<!-- The build fills in the release version and date. -->
 <component type="desktop-application">
   <id>helios-desktop</id>
   <name>Helios Desktop</name>
@@ -10,7 +10,7 @@
   <description>
     <p>
       Helios Desktop monitors Helios clusters, with status panels, latency graphs and an event timeline.
-      It also watches etcd.
+      It also monitors etcd.
     </p>
     <ul>
       <li>All data is recorded, and one click shows the cluster at any past time</li>
