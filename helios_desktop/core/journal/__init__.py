@@ -1,1 +1,1 @@
-"""The SQLite file of a recording: its schema, writer, reader, search and retention."""
+"""SQLite storage for journals and recordings: schema, writer, reader, search and retention."""

@@ -1,6 +1,7 @@
-"""Records a monitor into a journal, and adds notes to files that this process does not record.
+"""Append a monitor's observations to a journal, and edit notes in files that this process is not recording to.
 
-The event loop calls `JournalAppender`, which never waits for the disk: a separate thread writes (`writer_thread.py`).
+`JournalAppender` runs on the event loop and never blocks on disk I/O. A background thread performs the writes (see
+`writer_thread.py`).
 """
 
 import asyncio
@@ -36,24 +37,23 @@ from helios_system.root_safety import check_opened, resolve_output
 _log = logging.getLogger(__name__)
 
 CHECKPOINT_EVERY: Final = 500
-"""A checkpoint follows this many observations, so no more must be folded to reach any point in time."""
+"""Number of observations between checkpoints. Bounds the replay needed to seek to any point in time."""
 CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
-"""Large observations get a checkpoint sooner, because nothing after the last one can be deleted to free space."""
+"""Data volume that triggers an early checkpoint, since retention cannot delete anything after the last checkpoint."""
 _OVERLOADED_INTERVAL_S: Final = 1.0
 CLOSING_S: Final = 10.0
 
 
 class JournalAppender:
-    """Records into one file, from `open` to `close`. All calls belong to the event loop.
+    """Non-blocking writer for a single journal. Must only be used from the event loop, between `open` and `close`.
 
     Args:
-        path: The journal, which is created if necessary.
-        run: What the journal stores about this run.
-        limits: Returns the retention limits. The writer's thread calls it each time, so that changed settings apply
-            immediately.
+        path: Path of the journal, which is created if necessary.
+        run: Metadata to store for this run.
+        limits: Returns the retention limits. Called from the writer thread on every check, so that settings changes
+            take effect immediately.
         connect: Opens the file for writing.
-        max_waiting_bytes: The memory limit for observations that wait to be written. Further observations are dropped,
-            and become a gap.
+        max_waiting_bytes: Memory limit for pending observations. Any overflow is dropped and recorded as a gap.
     """
 
     def __init__(
@@ -74,11 +74,11 @@ class JournalAppender:
         self._bytes_since_checkpoint = 0
 
     async def open(self) -> OpenResult:
-        """Start the writer's thread, and open or create the file. Call it once, before reading `first_event`.
+        """Start the writer thread and open or create the file. Call this once, before reading `first_event`.
 
         Returns:
-            `RECORDING` on success. `BUSY` if another process records into this file; make no more calls then. `FAILED`
-            if the disk cannot be used now; observations are then queued, and written as soon as possible.
+            `RECORDING` on success. `BUSY` if another process is recording to this file, in which case the appender must
+            not be used. `FAILED` if the disk is currently unusable; observations are then buffered until it recovers.
         """
         loop = asyncio.get_running_loop()
         opened: asyncio.Future[OpenResult] = loop.create_future()
@@ -97,33 +97,33 @@ class JournalAppender:
 
     @property
     def first_event(self) -> int:
-        """The number for the first event of the monitor: larger than any in the journal."""
+        """The number to assign to the monitor's first event. Greater than any event number in the journal."""
         return self._writer_thread.first_event
 
     @property
     def status(self) -> RecordingStatus:
-        """How far the journal is written, and any problem with writing. Each change creates a new object."""
+        """An immutable snapshot of the write progress and the current write error, if any."""
         return self._writer_thread.status
 
     @property
     def lost(self) -> int:
-        """How many observations were not recorded, because the queue dropped them or writing failed unexpectedly."""
+        """The number of observations lost to queue overflow or unexpected write errors."""
         return self._queue.lost + self._writer_thread.lost
 
     @property
     def wants_checkpoint(self) -> bool:
-        """Whether to call `put_checkpoint` now, after the last observation that was recorded."""
+        """Whether a checkpoint is due, in which case the caller should call `put_checkpoint`."""
         is_due = self._since_checkpoint >= CHECKPOINT_EVERY or self._bytes_since_checkpoint >= CHECKPOINT_BYTES
         return (is_due or self._writer_thread.needs_checkpoint) and not self._queue.is_dropping
 
     def record(self, *recorded: RecordedObservation, replay_cost: int = 1) -> None:
         """Queue observations with their numbered events for writing, oldest first. This call does not block.
 
-        Observations beyond `max_waiting_bytes` are dropped, and counted in `lost`. Check `wants_checkpoint` afterwards.
+        Observations beyond `max_waiting_bytes` are dropped and counted in `lost`. Check `wants_checkpoint` afterwards.
 
         Args:
             *recorded: The observations.
-            replay_cost: How many times each observation counts towards `CHECKPOINT_EVERY`.
+            replay_cost: Weight of each observation when counting towards `CHECKPOINT_EVERY`.
         """
         lost = self._queue.lost
         put_bytes = self._queue.put_bytes
@@ -136,7 +136,7 @@ class JournalAppender:
             self._writer_thread.needs_checkpoint = True
 
     def put_checkpoint(self, checkpoint: Checkpoint) -> None:
-        """Store the state after everything recorded so far. Does nothing while observations are being dropped."""
+        """Queue a checkpoint covering everything recorded so far, unless observations are being dropped."""
         if self._queue.is_dropping:
             return
         self._since_checkpoint = 0
@@ -145,34 +145,34 @@ class JournalAppender:
         self._queue.put_checkpoint(checkpoint)
 
     def begin_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
-        """Queue the end of the current run, and the start of a run whose first state is `checkpoint`.
+        """Queue the end of the current run and the start of a new run with `checkpoint` as its initial state.
 
-        Call it when the clock was set or the state was replaced, because times within a run never decrease.
+        Call this after a clock change or state replacement, because timestamps must never decrease within a run.
         """
         self._since_checkpoint = 0
         self._bytes_since_checkpoint = 0
         self._queue.put_run(run, checkpoint)
 
     def describe(self, about: Mapping[str, str]) -> None:
-        """Queue entries for the table `meta`, such as `{"cluster": "prod"}`. They replace those with the same keys."""
+        """Queue an upsert of entries in the `meta` table, such as `{"cluster": "prod"}`."""
         self._queue.put_edit(UpdateMetadata(about))
 
     def put_note(self, note: Note) -> None:
-        """Queue a note for saving, without waiting for the disk. It replaces the note with the same id."""
+        """Queue a note for saving, replacing any note with the same ID. Does not block."""
         self._queue.put_edit(PutNote(note))
 
     def remove_note(self, note_id: int) -> None:
-        """Queue the deletion of the note with this `Note.id`, without waiting for the disk."""
+        """Queue the deletion of the note with the given ID. Does not block."""
         self._queue.put_edit(RemoveNote(note_id))
 
     def set_overloaded(self, *, is_overloaded: bool) -> None:
-        """Commit only once per second while the process is overloaded. A kill can then lose that second."""
+        """Throttle commits to one per second while overloaded. Up to a second is lost if the process is killed."""
         self._writer_thread.interval_s = _OVERLOADED_INTERVAL_S if is_overloaded else BATCH_INTERVAL_S
 
     async def flush(self) -> None:
-        """Wait, without a timeout, until all observations queued so far are on the disk.
+        """Wait, without a timeout, until all observations queued so far have been written.
 
-        If the journal cannot be written, this returns early and raises nothing. Check `status.is_recording`.
+        If the journal cannot be written, this returns early without raising. Check `status.is_recording`.
         """
         end = self._queue.written + self._queue.waiting
         self._queue.wake()
@@ -180,7 +180,7 @@ class JournalAppender:
             await asyncio.sleep(BATCH_INTERVAL_S)
 
     async def close(self) -> int:
-        """Write everything that waits, and return how many observations were lost in all. Takes at most `CLOSING_S`."""
+        """Flush pending writes, waiting at most `CLOSING_S`, and return the total number of lost observations."""
         self._queue.close_gap()
         if self._thread is not None:
             self._writer_thread.stop()
@@ -189,9 +189,9 @@ class JournalAppender:
 
 
 def add_note(path: Path, note: Note) -> None:
-    """Save a note in the journal or recording at `path`, replacing any note with the same id.
+    """Save a note in the journal or recording at `path`, replacing any note with the same ID.
 
-    This blocks for up to `BUSY_S` while another connection writes.
+    Blocks for up to `BUSY_S` if another connection is writing.
 
     Raises:
         RecordingError: The file cannot be opened or written.
@@ -201,9 +201,9 @@ def add_note(path: Path, note: Note) -> None:
 
 
 def remove_note(path: Path, note_id: int) -> None:
-    """Delete the note with this `Note.id` from the journal or recording at `path`.
+    """Delete the note with the given ID from the journal or recording at `path`.
 
-    This blocks for up to `BUSY_S` while another connection writes.
+    Blocks for up to `BUSY_S` if another connection is writing.
 
     Raises:
         RecordingError: The file cannot be opened or written.
@@ -214,7 +214,7 @@ def remove_note(path: Path, note_id: int) -> None:
 
 @contextmanager
 def _writing(path: Path) -> Iterator[sqlite3.Connection]:
-    # In a context of its own, so that a note is saved even if its job is cancelled.
+    # Use a fresh context so that the note is saved even if the calling job is cancelled.
     Context().run(check_recording, path)
     try:
         resolved = resolve_output(path)

@@ -1,6 +1,7 @@
-"""The rows of `chunk`: consecutive observations, one JSON list per line, compressed with zlib.
+"""Encode and decode journal chunks: batches of consecutive observations stored as zlib-compressed JSON lines.
 
-The lines have no numbers of their own, so a chunk can be copied into another file unread, and numbered again there.
+Each line is a JSON array without a sequence number, so a chunk can be copied to another file and renumbered without
+being decoded.
 """
 
 import re
@@ -19,15 +20,21 @@ from helios_protocol.timestamps import EpochNs
 
 MAX_LINES: Final = 500
 MAX_CHARACTERS: Final = 256 * 1024
-"""A chunk with texts of this length takes no more observations. The last chunk is written again with each batch."""
+"""Total text length at which a chunk is full. The last chunk is rewritten with every batch."""
 MIN_LINE_BYTES: Final = 16
-"""A stored chunk has at least this size per line, so that a small file cannot hold millions of observations to fold."""
+"""Minimum stored size per line. Prevents a small file from expanding into millions of observations to replay."""
 _MAX_BYTES_BEFORE_LAST_LINE: Final = 8 * MAX_CHARACTERS
-"""Only the last line of a chunk can be long. JSON can make six bytes of one character."""
+"""Size limit for a decompressed chunk, excluding its last line, which is the only one that may be long.
+
+Allows for JSON escaping, which can expand a character to six bytes.
+"""
 _MAX_TEXT: Final = 17 * 1024 * 1024
-"""No source accepts a message of more than 16 MiB."""
+"""Maximum length of an observation's text. No source accepts messages larger than 16 MiB."""
 _MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
-"""This limit counts a control character as one byte. An invalid byte of a message has become three bytes."""
+"""Maximum size of a line, counting each escaped control character as one byte.
+
+Each invalid byte in the original message takes up three bytes here.
+"""
 _FOUR_BYTES: Final = re.compile("[\U00010000-\U0010ffff]")
 
 _Count = Annotated[int, Meta(ge=0, le=2**31)]
@@ -36,15 +43,15 @@ PeriodicCounts = dict[str, dict[str, _Count]]
 
 
 class ChunkHeader(NamedTuple):
-    """What is known about a chunk without reading it.
+    """Chunk metadata that is available without decompressing the chunk.
 
     Attributes:
-        first_seq: The number of the first observation.
-        last_seq: The number of the last observation.
-        first_ns: When the first observation was received.
-        last_ns: When the last observation was received.
-        first_event: The number of the first event.
-        end_event: The number after that of the last event; `first_event` if the chunk has no events.
+        first_seq: Sequence number of the first observation.
+        last_seq: Sequence number of the last observation.
+        first_ns: Arrival time of the first observation.
+        last_ns: Arrival time of the last observation.
+        first_event: Number of the first event.
+        end_event: Exclusive upper bound of the event numbers. Equals `first_event` if the chunk has no events.
     """
 
     first_seq: int
@@ -60,10 +67,10 @@ PUT_CHUNK: Final = "INSERT OR REPLACE INTO chunk VALUES (?, ?, ?, ?, ?, ?, ?, ?)
 
 
 class Periodic(NamedTuple):
-    """Describes the event of a periodic message, which is stored only in its chunk.
+    """Event metadata for a periodic message, which is stored only in its chunk.
 
     Attributes:
-        offset: The index of the event among the new events of its observation.
+        offset: The index of the event among its observation's new events.
         type: The event's type.
         node: The node that the event is about.
     """
@@ -74,14 +81,14 @@ class Periodic(NamedTuple):
 
 
 class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
-    """An observation as a chunk stores it. The fields up to `status` are those of `Observation`.
+    """The stored form of an observation. The fields up to `status` mirror `Observation`.
 
     Attributes:
-        events: How many new events the observation reported.
-        periodic: Which of these events is the periodic message itself; None if there is no such event.
-        observer: The name of the gateway's session: the node in `?node=`, otherwise host:port.
-        epoch: The number of the connection, from 1 on; 0 before the first.
-        source: For a REST response, the method, path and query; for a log, `file:line`.
+        events: Number of new events that the observation produced.
+        periodic: The event that represents the periodic message itself, if any.
+        observer: Name of the gateway session: the node in `?node=`, otherwise host:port.
+        epoch: Connection counter, starting at 1. It is 0 before the first connection.
+        source: The method, path and query for a REST response, or `file:line` for a log entry.
     """
 
     received_ns: Int64
@@ -100,12 +107,12 @@ class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
 
 
 def line_of(seen: Observation, events: int = 0, periodic: Periodic | None = None) -> ChunkLine:
-    """Return the line that stores an observation in a chunk.
+    """Convert an observation to a chunk line.
 
     Args:
         seen: The observation.
-        events: How many new events the observation reported.
-        periodic: Which of these events is the periodic message itself; None if there is no such event.
+        events: Number of new events that the observation produced.
+        periodic: The event that represents the periodic message itself, if any.
     """
     return ChunkLine(
         seen.received_ns, seen.observer, seen.epoch, seen.kind, seen.text, seen.source, seen.status, events, periodic
@@ -118,21 +125,24 @@ _counts: Final = msgspec.json.Decoder(PeriodicCounts)
 
 
 def _wide_bytes(line: ChunkLine) -> int:
-    """Return the memory of the texts of a line that are not ASCII. One character can make all others wider."""
+    """Estimate the memory used by a line's non-ASCII strings, in bytes.
+
+    A single wide character makes Python store the whole string at that width.
+    """
     texts = line.text, line.observer, line.source
     return sum((4 if _FOUR_BYTES.search(text) else 2) * len(text) for text in texts if not text.isascii())
 
 
 class ChunkBuilder:
-    """Collects the lines of one chunk. `row` can be called at any time, and compresses only what was added since.
+    """Incremental builder for a chunk. `row` can be called at any time and compresses only newly added lines.
 
     Args:
-        first_seq: The number of the first observation.
-        first_event: The number of the first event.
+        first_seq: Sequence number of the first observation.
+        first_event: Number of the first event.
 
     Attributes:
-        next_seq: The number that the next observation gets.
-        next_event: The number that the next event gets.
+        next_seq: Sequence number to assign to the next observation.
+        next_event: Number to assign to the next event.
     """
 
     def __init__(self, first_seq: int, first_event: int) -> None:
@@ -152,7 +162,7 @@ class ChunkBuilder:
 
     @property
     def is_full(self) -> bool:
-        """Whether the next observation needs another chunk."""
+        """Whether the chunk has reached its line or size limit."""
         return self.next_seq - self._first_seq >= MAX_LINES or self._characters >= MAX_CHARACTERS
 
     def add(self, line: ChunkLine) -> None:
@@ -170,7 +180,7 @@ class ChunkBuilder:
         self._new_lines.append(line)
 
     def row(self) -> tuple[object, ...]:
-        """Return the parameters for the SQL statement `PUT_CHUNK`. Call `add` at least once before.
+        """Return the parameters for the `PUT_CHUNK` statement. Requires at least one prior call to `add`.
 
         Returns:
             The six fields of `ChunkHeader`, the counts of periodic messages as JSON, and all lines so far, compressed.
@@ -179,7 +189,7 @@ class ChunkBuilder:
         self._new_lines = []
         self._original_bytes += len(data)
         self._stream += self._compressor.compress(data)
-        # A copy ends the stream, so that the compressor itself can continue it.
+        # Flush a copy so that the original compressor can keep appending to the stream.
         stream = self._stream + self._compressor.copy().flush()
         packed = compression.pad(stream, max(self._original_bytes, self._wide_bytes))
         packed = packed.ljust(MIN_LINE_BYTES * (self.next_seq - self._first_seq), b"\0")
@@ -188,7 +198,7 @@ class ChunkBuilder:
 
 
 def inflate(packed: object) -> bytes:
-    """Decompress `packed`, a BLOB as SQLite returns it. Raises `DamagedError` for invalid data or any other type."""
+    """Decompress a BLOB read from SQLite. Raises `DamagedError` if it is invalid or is not `bytes`."""
     if not isinstance(packed, bytes):
         raise wrong_type_error()
     try:
@@ -198,7 +208,7 @@ def inflate(packed: object) -> bytes:
 
 
 def _decode_line(line: bytes) -> ChunkLine:
-    # WORKAROUND(msgspec 0.23): it checks the length of a text only after decoding it, to up to four bytes per
+    # WORKAROUND(msgspec 0.23): string length is only checked after decoding, which takes up to four bytes per
     # character. Remove this check when msgspec stops at the limit.
     if len(line) > _MAX_LINE_BYTES and len(line) - 5 * line.replace(b"\\\\", b"").count(b"\\u00") > _MAX_LINE_BYTES:
         raise msgspec.ValidationError("the line is too long")
@@ -212,7 +222,7 @@ def decode_lines(packed: object, header: ChunkHeader) -> list[ChunkLine]:
     if data.rfind(b"\n", 0, -1) > _MAX_BYTES_BEFORE_LAST_LINE:
         raise DamagedError("it contains an impossible size")
     try:
-        # Not `decode_lines`, which also accepts any number of lists in one line.
+        # Avoid msgspec's `decode_lines`, which also accepts multiple arrays on one line.
         lines = [_decode_line(line) for line in data.splitlines()]
     except (msgspec.MsgspecError, UnicodeError) as error:
         raise DamagedError("it has invalid text") from error
@@ -234,7 +244,7 @@ def decode_counts(text: str) -> PeriodicCounts:
 
 
 def numbered(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator[tuple[int, int, ChunkLine]]:
-    """Yield (observation number, number of its first event, line) for each line of a chunk."""
+    """Yield (sequence number, first event number, line) for each line of a chunk."""
     event = header.first_event
     for seq, line in enumerate(lines, header.first_seq):
         yield seq, event, line

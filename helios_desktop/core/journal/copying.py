@@ -1,6 +1,6 @@
-"""Copies parts of a recording into another file: first finds the slice of each run in a time range, then copies rows.
+"""Copy a time range from one journal or recording to another.
 
-A chunk is copied unread, except where a slice begins or ends within it.
+The range is first resolved to one slice per run. Chunks are copied without decoding, except at slice boundaries.
 """
 
 import dataclasses
@@ -28,18 +28,18 @@ _EVENTS_PER_STEP: Final = 1_000
 
 @dataclass(frozen=True)
 class TimeSlice:
-    """A range of observations of one run, with their events.
+    """A range of observations within a single run, with their events.
 
     Attributes:
-        run: The whole run.
-        first_seq: The number of the first observation.
-        last_seq: The number of the last observation.
-        first_event: The number of the first event.
-        end_event: The number after that of the last event.
-        first_ns: When the first observation was received.
-        last_ns: When the last observation was received.
-        is_begun: The run has earlier observations, or an earlier checkpoint.
-        is_ended: The run has no later observations.
+        run: The run that contains the slice.
+        first_seq: Sequence number of the first observation.
+        last_seq: Sequence number of the last observation.
+        first_event: Number of the first event.
+        end_event: Exclusive upper bound of the event numbers.
+        first_ns: Arrival time of the first observation.
+        last_ns: Arrival time of the last observation.
+        is_begun: Whether the run has observations or a checkpoint before the slice.
+        is_ended: Whether the slice includes the run's last observation.
     """
 
     run: RunRow
@@ -54,19 +54,19 @@ class TimeSlice:
 
     @property
     def observations(self) -> int:
-        """An upper bound on the number of observations in the slice, since sequence numbers can have gaps."""
+        """An upper bound on the number of observations in the slice, since sequence numbers may have gaps."""
         return self.last_seq - self.first_seq + 1
 
     @property
     def clock_change_ns(self) -> int | None:
-        """The clock correction that began the run (positive: forward); None unless the slice starts such a run."""
+        """The clock change that started the run (positive is forward), or None unless the slice starts such a run."""
         return self.run.clock_change_ns if self.first_seq == self.run.first_seq else None
 
 
 def time_slices(reader: JournalReader, within: TimeWindow) -> list[TimeSlice]:
-    """Return one slice per monitoring run, which covers the run's observations received in `within`.
+    """Return the slice of each run that falls inside the time window `within`.
 
-    The slices are in the order of the runs. Runs without an observation in that range are left out.
+    Slices are returned in run order. Runs with no observations in the window are omitted.
     """
     runs = reader.runs()
     ends = [(run, following.first_seq - 1) for run, following in pairwise(runs)]
@@ -95,7 +95,7 @@ def _run_slice(reader: JournalReader, run: RunRow, end: int, within: TimeWindow)
 def _time_slice(
     reader: JournalReader, run: RunRow, first: int, last: int, *, is_begun: bool, is_ended: bool
 ) -> TimeSlice | None:
-    """Return the slice with the observations that there are in [first, last], None if there are none."""
+    """Return a slice of the stored observations in [first, last], or None if there are none."""
     oldest = reader.last_chunk("first_seq <= ?", first)
     newest = reader.last_chunk("first_seq <= ?", last)
     if oldest is None or newest is None or first > min(last, oldest.last_seq):
@@ -118,11 +118,11 @@ def _time_slice(
 
 
 def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSlice]:
-    """Split a slice of the journal `reader` wherever retention has deleted observations.
+    """Split a slice wherever retention has deleted observations.
 
     Returns:
-        The parts, oldest first. Each part except the first begins at a checkpoint, so missing observations
-        without a checkpoint at their end cause no split.
+        The parts, oldest first. Each part except the first starts at a checkpoint, so a hole that does not end at a
+        checkpoint does not cause a split.
     """
     run = time_slice.run
     first = time_slice.first_seq
@@ -157,15 +157,15 @@ def _chunks_of(reader: JournalReader, time_slice: TimeSlice) -> list[ChunkHeader
 
 @dataclass(frozen=True)
 class CopyPart:
-    """A slice, and how it changes in the new file.
+    """A slice to copy, with the adjustments to apply in the target file.
 
     Attributes:
-        time_slice: What is copied.
-        first_event: The number, in the source, of the first event after the start of the slice.
-        seq_shift: Added to the numbers of the observations.
-        event_shift: Added to the numbers of the events.
-        is_continued: The part continues the last run of the new file, and begins no new run.
-        states: Checkpoints to write, which replace the source's checkpoints with the same `seq`.
+        time_slice: The slice to copy.
+        first_event: Number of the first event after the start of the slice, in the source's numbering.
+        seq_shift: Offset added to sequence numbers.
+        event_shift: Offset added to event numbers.
+        is_continued: Whether the part extends the target's last run instead of starting a new run.
+        states: Checkpoints to write. They override source checkpoints with the same `seq`.
     """
 
     time_slice: TimeSlice
@@ -179,13 +179,14 @@ class CopyPart:
 def copy_part(
     reader: JournalReader, connection: sqlite3.Connection, part: CopyPart, step: Callable[[int], None]
 ) -> None:
-    """Copy the observations, events and checkpoints of a part in one transaction, without gaps and notes.
+    """Copy a part's observations, events and checkpoints in one transaction. Gaps and notes are not copied.
 
     Args:
         reader: The source.
         connection: The target.
-        part: What to copy, and how to renumber it.
-        step: Called repeatedly with about how many observations were copied since the last call. Raise to cancel.
+        part: The slice to copy and its renumbering offsets.
+        step: Progress callback, called with the approximate number of observations copied since the last call. Raise an
+            exception to cancel.
     """
     with reader.snapshot(), connection:
         run = _begin_run(connection, part)
@@ -199,20 +200,20 @@ def insert_part(
     gap_since_ns: EpochNs,
     join: Callable[[bytes], tuple[Sequence[CheckpointRow], bytes]] | None,
 ) -> bool:
-    """Insert one part at the end of a gap that a `NewRun` has left, and shorten the gap, in one transaction.
+    """Backfill the end of a gap left by a `NewRun` and shorten the gap, in one transaction.
 
     Args:
         reader: The source.
         connection: The journal with the gap.
-        part: What to insert. Its shifts are computed here.
+        part: The part to insert. Its renumbering offsets are computed here.
         gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
-        join: None to give the part a run of its own. To join the part to the run after the gap, a function that splits
-            the encoded samples of that run's first checkpoint. It returns the first checkpoints of the part with the
-            samples that belong there, and the remaining samples.
+        join: Callback for merging the part into the run after the gap, or None to create a separate run. It splits the
+            encoded samples of that run's first checkpoint, and returns the part's initial checkpoints (with their share
+            of the samples) and the remaining samples.
 
     Returns:
-        False if there is no room, and nothing was changed: retention has deleted the gap, or the clock was far ahead
-        once, so that no numbers are left.
+        Whether the part was inserted. Nothing is changed if retention has deleted the gap, or if no free numbers are
+        left because the clock was once far ahead.
     """
     time_slice = part.time_slice
     start_ns = time_slice.first_ns if time_slice.is_begun else time_slice.run.started_ns
@@ -231,10 +232,10 @@ def insert_part(
         ).fetchone()
         checkpoint_row = execute("SELECT samples, fold FROM checkpoint WHERE seq = ?", (next_seq - 1,)).fetchone()
         if checkpoint_row is None:
-            join = None  # the run after the gap begins there
+            join = None  # the run after the gap really starts there
 
-        # The part is numbered backwards from the next run. Unless they are joined, the checkpoint of that run has a
-        # number of its own.
+        # Number the part backwards from the next run. Unless the two are merged, that run's checkpoint takes up a
+        # sequence number.
         last_seq = next_seq - (1 if join else 2)
         part = dataclasses.replace(
             part,
@@ -266,7 +267,7 @@ def insert_part(
             )
 
         _copy_rows(reader, connection, part, run, lambda _count: None)
-        # A gateway behind another one can have gaps that it will still fill.
+        # A gateway that is chained to another gateway may have gaps that it has yet to backfill.
         gaps = gaps_within(reader, TimeWindow(start_ns, until_ns))
         copy_gaps(connection, [gap for gap in gaps if gap.reason != NOT_FETCHED])
     return True
@@ -319,7 +320,7 @@ def _copy_chunk(reader: JournalReader, connection: sqlite3.Connection, part: Cop
 
 
 def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> None:
-    """Merge gaps into the target file's table `gap`, sorted by time and without duplicates. The caller commits."""
+    """Merge gaps into the target file's `gap` table, sorted by time and without duplicates. The caller commits."""
     old_gaps = [RecordingGap(*row) for row in connection.execute("SELECT since_ns, until_ns, reason, lost FROM gap")]
     all_gaps = sorted(dict.fromkeys([*old_gaps, *gaps]), key=lambda gap: (gap.since_ns, gap.until_ns))
     connection.execute("DELETE FROM gap")
@@ -328,14 +329,14 @@ def copy_gaps(connection: sqlite3.Connection, gaps: Sequence[RecordingGap]) -> N
 
 
 def copy_notes(connection: sqlite3.Connection, notes: Sequence[Note], parts: Sequence[CopyPart]) -> None:
-    """Add the notes that a file does not have yet, in the current transaction.
+    """Copy notes to the target file in the current transaction, skipping duplicates.
 
     Args:
         connection: The target.
-        notes: The notes of one source file. A note whose id is taken gets a new id.
-        parts: All parts that were copied from that source, to renumber the events of the notes.
+        notes: The notes of one source file. A note whose ID is taken gets a new ID.
+        parts: All parts that were copied from that source, used to renumber the notes' event references.
     """
-    old_notes = {Note(*row) for row in connection.execute(f"SELECT {COLUMNS} FROM note")}  # noqa: S608 - our own names
+    old_notes = {Note(*row) for row in connection.execute(f"SELECT {COLUMNS} FROM note")}  # noqa: S608 - trusted SQL
     ids = {note.id for note in old_notes}
     for note in notes:
         new_note = replace(note, event=_new_event_number(note.event, parts))

@@ -1,4 +1,4 @@
-"""Opens journals and recordings with SQLite, and limits what a statement on a hostile file can cost."""
+"""Open SQLite connections to journals and recordings, with resource limits for untrusted files."""
 
 import sqlite3
 from collections.abc import Callable, Iterator
@@ -28,19 +28,25 @@ _SMALL_TABLES: Final = ("run", "gap", "note", "meta")
 _FOLDER_IS_READ_ONLY: Final = frozenset({sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY})
 _WAL_BYTES: Final = 16 * 1024 * 1024
 _WAL_PAGES: Final = _WAL_BYTES // 4096
-"""A page has 4 KiB. If it is written several times in a second, it is copied into the main file only once."""
+"""WAL auto-checkpoint threshold, in 4 KiB pages.
+
+A page that is rewritten several times within a second is copied to the main file only once.
+"""
 _WRITER_CACHE_KIB: Final = 128
-"""A journal is appended to, so few pages are used again. SQLite's default would fill 2 MB per cluster with old ones."""
+"""Page cache size for the writer.
+
+Appending reuses few pages, so SQLite's default would waste 2 MB per cluster on stale pages.
+"""
 MAX_VALUE_BYTES: Final = 256 * 1024 * 1024
-"""No larger value is read. The program's own largest values are frames as escaped JSON."""
+"""Maximum size of a value read from a file. The largest legitimate values are JSON-escaped frames."""
 _MAX_SQL_BYTES: Final = 1_000_000
 _CHECK_STEPS: Final = 1_000_000
-"""SQLite runs this many steps between two checks, about 20 ms. Each check waits for the interpreter lock."""
+"""Number of SQLite VM steps between progress handler calls (about 20 ms). Each call has to acquire the GIL."""
 _FREE_STEPS: Final = 2_000_000
 _STEPS_PER_BYTE: Final = 10
-"""A statement that reads a whole file takes less than one step per byte."""
+"""SQLite VM step budget per byte of file size. A full scan takes less than one step per byte."""
 _CHUNK_SIZES: Final = (
-    f"SELECT {HEADER_COLUMNS}, iif(typeof(observations) = 'blob', length(observations), NULL) FROM chunk ORDER BY 1"  # noqa: S608 - ours
+    f"SELECT {HEADER_COLUMNS}, iif(typeof(observations) = 'blob', length(observations), NULL) FROM chunk ORDER BY 1"  # noqa: S608 - trusted SQL
 )
 _CHECKPOINT_SIZES: Final = (
     "SELECT iif(typeof(state) = 'blob' AND typeof(samples) = 'blob', length(state) + length(samples), NULL) "
@@ -50,10 +56,10 @@ T = TypeVar("T")
 
 
 class GuardedConnection(sqlite3.Connection):
-    """A connection for files that may come from anyone. Call `guard` before the first statement.
+    """SQLite connection for untrusted files. Call `guard` before executing any statement.
 
-    A statement is interrupted if the current job is cancelled, or if it takes far more steps than the size of the file
-    explains: in a hostile file, pages can refer to each other, so that a few of them seem to hold endless rows.
+    A statement is interrupted if the current job is cancelled, or if it takes far more steps than the file size
+    warrants. In a malicious file, a few pages that reference each other can appear to hold endless rows.
     """
 
     _path: Path | None = None
@@ -64,8 +70,8 @@ class GuardedConnection(sqlite3.Connection):
         """Limit the size of values and statements, and make statements cancellable.
 
         Args:
-            path: The open file, whose size limits the steps of a statement. None keeps the path of an earlier call;
-                without any path, the steps are not limited.
+            path: Path of the open file, whose size determines the step budget per statement. Defaults to the path from
+                the previous call. If no path was ever given, the budget is unlimited.
         """
         self._path = path or self._path
         self.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, MAX_VALUE_BYTES)
@@ -91,16 +97,16 @@ class GuardedConnection(sqlite3.Connection):
         if is_cancelled.get()():
             return True
         if self._path is not None and self._steps > self._max_steps:
-            self._max_steps = _FREE_STEPS + _STEPS_PER_BYTE * size_of(self._path)  # a journal grows
+            self._max_steps = _FREE_STEPS + _STEPS_PER_BYTE * size_of(self._path)  # the journal may have grown
             return self._steps > self._max_steps
         return False
 
 
 def open_journal(path: Path) -> sqlite3.Connection:
-    """Open a journal for writing, and create it if necessary. The caller must hold the `WriterLock`.
+    """Open a journal for writing, creating it if necessary. The caller must hold the `WriterLock`.
 
-    Others can read meanwhile. Committed data survives a crash of the program; a power failure can cost the last
-    seconds.
+    Concurrent readers are supported. Committed data survives an application crash, but a power failure may lose the
+    last few seconds.
 
     Raises:
         SchemaError: The file belongs to another program or version.
@@ -124,7 +130,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
     try:
         with _raising_damage():
             if is_new:
-                if is_trusted(path):  # otherwise it may be a link by now
+                if is_trusted(path):  # otherwise it may have been replaced with a link
                     path.chmod(0o600)
                 connection.execute("PRAGMA auto_vacuum = INCREMENTAL")
             connection.execute("PRAGMA journal_mode = WAL")
@@ -154,7 +160,7 @@ def create_recording(path: Path) -> GuardedConnection:
     check_opened(connection, path)
     try:
         connection.guard()
-        connection.execute("PRAGMA trusted_schema = ON")  # it is ours, and its triggers use a virtual table
+        connection.execute("PRAGMA trusted_schema = ON")  # our own schema, whose triggers use a virtual table
         connection.execute("PRAGMA journal_mode = DELETE")
         connection.execute("PRAGMA synchronous = NORMAL")
         schema.create(connection)
@@ -165,9 +171,9 @@ def create_recording(path: Path) -> GuardedConnection:
 
 
 def open_to_read(path: Path) -> GuardedConnection:
-    """Open a recording, or a journal that may be written meanwhile, read-only.
+    """Open a recording or journal read-only. The journal may have a concurrent writer.
 
-    Raises the same errors as `open_journal`, FileNotFoundError and `SeparateWalError`.
+    Raises `FileNotFoundError`, `SeparateWalError`, or any error that `open_journal` raises.
     """
     _check_sqlite()
     if not path.exists():
@@ -196,7 +202,7 @@ def open_to_read(path: Path) -> GuardedConnection:
 
 
 def salvage_meta(path: Path) -> dict[str, object]:
-    """Return the table `meta` of a file that `open_to_read` refuses, without its log; nothing if that fails too."""
+    """Read the `meta` table of a file that `open_to_read` rejects, ignoring its WAL. Return `{}` on failure."""
     uri = f"{sqlite_uri(path.resolve())}?mode=ro&immutable=1"
     with suppress(*FAILURES, UnicodeDecodeError), closing(_connect_guarded(uri)) as connection:
         connection.guard(path)
@@ -205,7 +211,12 @@ def salvage_meta(path: Path) -> dict[str, object]:
 
 
 def check_pages(connection: sqlite3.Connection, is_ending: Callable[[], bool]) -> None:
-    """Read the whole file, until `is_ending`. Raises `DamagedError` if a page is damaged, and `sqlite3.Error`."""
+    """Check the whole file for corruption, stopping early if `is_ending` returns True.
+
+    Raises:
+        DamagedError: A page is damaged.
+        sqlite3.Error: The file cannot be read.
+    """
     connection.set_progress_handler(is_ending, _CHECK_STEPS // 10)
     try:
         (found,) = connection.execute("PRAGMA quick_check(1)").fetchone()
@@ -232,14 +243,14 @@ def _check_small_tables(connection: sqlite3.Connection) -> None:
                 conditions.append(f"{name} IS NOT NULL AND {wrong_type}")
 
         where = " OR ".join(conditions)
-        if where and connection.execute(f"SELECT 1 FROM {table} WHERE {where} LIMIT 1").fetchone():  # noqa: S608 - ours
+        if where and connection.execute(f"SELECT 1 FROM {table} WHERE {where} LIMIT 1").fetchone():  # noqa: S608 - trusted SQL
             raise wrong_type_error()
 
 
 def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
-    """Raise `DamagedError` unless the chunks are in order, and their sizes are possible.
+    """Raise `DamagedError` if the chunks are out of order or the stored sizes are impossible.
 
-    In a hostile file, many rows can refer to the same pages. No value is read for this, only its length.
+    In a malicious file, many rows may reference the same pages. This check reads only BLOB lengths, not contents.
     """
     chunks = select_integers(connection, _CHUNK_SIZES, 7)
     used_seq = -1
@@ -247,7 +258,7 @@ def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
     size = sum(size for (size,) in select_integers(connection, _CHECKPOINT_SIZES, 1))
     for first_seq, last_seq, _first_ns, _last_ns, first_event, end_event, chunk_size in chunks:
         if not (used_seq < first_seq <= last_seq < first_seq + MAX_LINES and used_event <= first_event <= end_event):
-            raise DamagedError("its rows are out of order")  # reading them would never end
+            raise DamagedError("its rows are out of order")  # reading them would loop forever
         if chunk_size < MIN_LINE_BYTES * (last_seq - first_seq + 1):
             raise DamagedError("it contains an impossible size")
         used_seq = last_seq
@@ -269,10 +280,10 @@ def select_integers(connection: sqlite3.Connection, select: str, width: int, *va
     Raises:
         DamagedError: A value is not an integer, or is NULL.
     """
-    # One row of JSON: after each row, a thread would wait for the interpreter lock.
+    # Aggregate into a single JSON row to avoid reacquiring the GIL for every row.
     names = [f"c{number}" for number in range(width)]
     checked = ", ".join(f"iif(typeof({name}) = 'integer', {name}, NULL)" for name in names)
-    as_json = f"WITH found ({', '.join(names)}) AS ({select}) SELECT json_group_array(json_array({checked})) FROM found"  # noqa: S608 - ours
+    as_json = f"WITH found ({', '.join(names)}) AS ({select}) SELECT json_group_array(json_array({checked})) FROM found"  # noqa: S608 - trusted SQL
     try:
         return msgspec.json.decode(connection.execute(as_json, values).fetchone()[0], type=list[list[int]])
     except msgspec.ValidationError:
@@ -305,9 +316,10 @@ def check_types(kind: type[T], row: object) -> T:
 
 
 def _check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> None:
-    """Return if a file that SQLite could not open can be read without its log: the folder is read-only, the log empty.
+    """Check whether a file that SQLite failed to open can be read without its write-ahead log.
 
-    Otherwise raise `error`, or `SeparateWalError` if the log has contents.
+    This is the case if the folder is read-only and the log is empty. Raises `SeparateWalError` if the log is not empty,
+    and re-raises `error` if it has any other cause.
     """
     if getattr(error, "sqlite_errorcode", 0) & PRIMARY_CODE not in _FOLDER_IS_READ_ONLY:
         raise error
@@ -317,7 +329,10 @@ def _check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> 
 
 
 def _check_sqlite() -> None:
-    """Raise `UnsupportedSqliteError` before a file is touched. Later errors could be mistaken for damage."""
+    """Raise `UnsupportedSqliteError` if SQLite lacks a required feature.
+
+    Call this before touching a file, because later errors could be mistaken for corruption.
+    """
     if not schema.is_supported():
         raise UnsupportedSqliteError
 
@@ -338,7 +353,7 @@ def _connect_guarded(uri: str) -> GuardedConnection:
 
 
 def _is_blank(path: Path) -> bool:
-    """Return whether the file has no tables yet. It is only read, so that files of other programs are not changed.
+    """Return whether the file has no tables yet. Opens it read-only to avoid modifying other programs' files.
 
     Raises `SchemaError`, `DamagedError` and `sqlite3.OperationalError`.
     """
@@ -353,7 +368,7 @@ def _is_blank(path: Path) -> bool:
 
 @contextmanager
 def _raising_damage() -> Iterator[None]:
-    """Turn the errors that SQLite raises for a damaged file into `DamagedError`."""
+    """Convert SQLite's corruption errors to `DamagedError`."""
     try:
         yield
     except sqlite3.OperationalError:

@@ -1,4 +1,4 @@
-"""What can go wrong with a journal or a recording, and the reason in words."""
+"""Exceptions for journals and recordings, and their user-facing descriptions."""
 
 import errno
 import sqlite3
@@ -23,14 +23,17 @@ class LaterFormatError(SchemaError):
 
 
 class AlteredSchemaError(SchemaError):
-    """The file has tables, views, triggers or indexes that this program does not create."""
+    """The file has tables, views, triggers or indexes that Helios Desktop does not create."""
 
     def __init__(self) -> None:
         super().__init__("another program changed its tables")
 
 
 class UnsupportedSqliteError(sqlite3.Error):
-    """The SQLite library is too old, or was built without FTS5. No file is at fault. The message is a clause."""
+    """The SQLite library is too old or was built without FTS5.
+
+    This does not indicate a problem with any file. The message is a clause for use in a longer sentence.
+    """
 
     ADVICE: Final = "Use a Python with such an SQLite, or a package of Helios Desktop, which includes one."
 
@@ -42,17 +45,17 @@ class UnsupportedSqliteError(sqlite3.Error):
 
 
 PRIMARY_CODE: Final = 0xFF
-"""This masks the primary part of an extended result code (SQLite, "Result and Error Codes")."""
+"""Mask that extracts the primary result code from an extended one (SQLite, "Result and Error Codes")."""
 
 _DAMAGE: Final = frozenset(
     {sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_TOOBIG}
 )
-"""SQLite reports the last two for a file that contains an impossible size."""
+"""SQLite result codes that indicate corruption. The last two occur if a file declares an impossible size."""
 
 
 _REASONS: Final = {
     sqlite3.SQLITE_FULL: "disk full",
-    sqlite3.SQLITE_IOERR_SHMSIZE: "disk full",  # even a reader needs a small file beside a journal
+    sqlite3.SQLITE_IOERR_SHMSIZE: "disk full",  # even a reader needs a small shared-memory file
     sqlite3.SQLITE_READONLY: "the disk is read-only",
     sqlite3.SQLITE_CANTOPEN: "the file cannot be opened",
     **dict.fromkeys((sqlite3.SQLITE_PERM, sqlite3.SQLITE_AUTH), "permission denied"),
@@ -60,7 +63,7 @@ _REASONS: Final = {
     sqlite3.SQLITE_IOERR_WRITE: "write error: the disk is failing, or a quota is exceeded",
     sqlite3.SQLITE_IOERR: "disk error",
 }
-"""This maps an extended or primary result code of SQLite to the reason that is shown."""
+"""User-facing error descriptions, keyed by extended or primary SQLite result code."""
 
 
 class DamagedError(Exception):
@@ -83,7 +86,7 @@ class LowDiskSpaceError(OSError):
     """The journal's disk has less free space than `RetentionLimits.free_bytes`. The `errno` is `ENOSPC`.
 
     Args:
-        clause: The reason for the user, such as "less than 1 GB free". It becomes `strerror`.
+        clause: The user-facing reason, such as "less than 1 GB free". It becomes `strerror`.
     """
 
     def __init__(self, clause: str) -> None:
@@ -91,7 +94,7 @@ class LowDiskSpaceError(OSError):
 
 
 class AlreadyRecordingError(OSError):
-    """Another process records this cluster."""
+    """Another process is already recording this cluster."""
 
     def __init__(self) -> None:
         super().__init__(errno.EBUSY, "another process is recording this cluster")
@@ -100,17 +103,17 @@ class AlreadyRecordingError(OSError):
 Failure = sqlite3.Error | OSError | DamagedError | SchemaError
 
 FAILURES: Final = (sqlite3.Error, OSError, DamagedError, SchemaError)
-"""Opening and writing a file can raise these errors."""
+"""Exception types that opening or writing a journal may raise."""
 
 
 def is_damage(error: Failure) -> bool:
-    """Return whether the file is damaged, so that writing to it again is useless."""
+    """Return whether the error indicates a damaged file, in which case retrying the write is pointless."""
     return isinstance(error, DamagedError) or _code(error) in _DAMAGE or _is_broken_text(error)
 
 
 def damage_reason(error: Failure) -> str:
-    """Return what is damaged, as a clause. Only for errors for which `is_damage` is true."""
-    # Python's message contains the statement and the text.
+    """Describe the damage as a clause for an error message. Only valid if `is_damage(error)` is true."""
+    # Avoid Python's own message, which quotes the statement and the invalid text.
     if _is_broken_text(error):
         return "it has invalid text"
     if _code(error) in {sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_TOOBIG}:
@@ -119,7 +122,7 @@ def damage_reason(error: Failure) -> str:
 
 
 def reason_of(error: Failure) -> str:
-    """Return the reason as a clause, such as “disk full”."""
+    """Return a short, user-facing description of the error, such as "disk full"."""
     if isinstance(error, SchemaError):
         return str(error)
     if is_damage(error):
@@ -137,7 +140,7 @@ def _code(error: Failure) -> int | None:
 
 
 def _is_broken_text(error: Failure) -> bool:
-    """Return whether a text is not UTF-8. Python itself raises this error, so it has no SQLite result code."""
+    """Return whether the error was caused by invalid UTF-8. Python raises it, so it has no SQLite result code."""
     return isinstance(error, sqlite3.OperationalError) and _code(error) is None
 
 

@@ -1,4 +1,7 @@
-"""Events as they are stored: notable ones as rows of `event`, periodic messages only as lines of their chunk."""
+"""Serialize and deserialize journal events.
+
+Notable events are stored as rows in the `event` table. Periodic messages are stored only in their chunk.
+"""
 
 import sqlite3
 from collections.abc import Iterator, Sequence
@@ -19,17 +22,17 @@ from helios_protocol.messages import Malformed, PeerChange, StateChange
 from helios_protocol.timestamps import EpochNs
 
 MAX_COPIED_CHARACTERS: Final = 64 * 1024
-"""Up to this length, a message is copied into each event that follows from it. Its chunk has all of it."""
+"""Length at which a message is truncated when it is copied into a derived event. The chunk keeps the full text."""
 EVENT_COLUMNS: Final = "id, at_ns, seq, type, node, observer, is_derived, summary, raw, details"
 _ROWS_PER_INSERT: Final = 500
 
 
 class _Details(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The column `details`.
+    """The JSON contents of the `details` column.
 
     Attributes:
-        observation: The observation without its text, which is in the column `raw`.
-        fact: The body; None if the event can be decoded from that text.
+        observation: The observation without its text, which is in the `raw` column.
+        fact: The event body, or None if the event can be decoded from that text.
         timestamp: As in `Event`.
         evidence: As in `Event`. None stands for `observation`.
         after_ns: As in `Event`.
@@ -49,19 +52,19 @@ _decode: Final = msgspec.json.Decoder(_Details).decode
 
 
 class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
-    """An event as a journal stores it. Decode it with `event`.
+    """The stored form of an event. Call `event` to decode it.
 
     Attributes:
         id: The event's number.
         at_ns: The event's time.
-        seq: The number of the observation that reported the event.
+        seq: The sequence number of the observation that produced the event.
         type: The event's type.
         node: The node that the event is about.
         observer: The name of the connection that reported the event.
         is_derived: `Event.is_derived`, as 0 or 1.
-        summary: The event in one line; "" for a periodic message.
-        raw: The observation's text, which can be truncated.
-        details: The rest of the event as JSON; for a periodic message, its line in the chunk.
+        summary: A one-line summary, or "" for a periodic message.
+        raw: The observation's text, possibly truncated.
+        details: The remaining fields as JSON, or the chunk line for a periodic message.
     """
 
     id: int
@@ -76,7 +79,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
     details: str | ChunkLine
 
     def event(self) -> Event | None:
-        """Return the whole event, None if it is in a format of a later version."""
+        """Decode the full event, or return None if it uses a newer format."""
         check_cancelled()  # a long message can take a second to decode
         if isinstance(self.details, ChunkLine):
             return plain_event(self.details.observation(), self.node)
@@ -104,22 +107,22 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
         )
 
     def with_summary(self) -> Self:
-        """Return the event with its `summary`, for which a periodic message must be decoded."""
+        """Return the event with `summary` filled in. For a periodic message, this requires decoding it."""
         event = self.event() if isinstance(self.details, ChunkLine) else None
         return self if event is None else replace(self, summary=summary(event))
 
 
 def is_periodic(event: Event) -> bool:
-    """Return whether an event has one of the `PERIODIC_TYPES`, and can be decoded again from its frame alone.
+    """Return whether an event has one of the `PERIODIC_TYPES` and can be reconstructed from its frame alone.
 
-    The journal does not store such events in the table `event`. `plain_event` restores them.
+    The journal does not store such events in the `event` table. `plain_event` restores them.
     """
     return event.type in PERIODIC_TYPES and _is_plain(event)
 
 
 def _is_plain(event: Event) -> bool:
-    """Return whether `plain_event` restores an event from its observation."""
-    # The fold adds what the gateway left out of these two bodies.
+    """Return whether `plain_event` can reconstruct the event from its observation."""
+    # For these two body types, the reducer fills in fields that the gateway omitted.
     is_filled = isinstance(event.body, StateChange | PeerChange)
     return event.observation.kind is Kind.FRAME and not (event.evidence or is_filled) and event.after_ns is None
 
@@ -167,11 +170,11 @@ def periodic_events(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator
 
 
 def event_columns(number: int, seq: int, event: Event) -> StoredEvent:
-    """Return the row of an event, for `insert_events`.
+    """Serialize an event as a row for `insert_events`.
 
     Args:
         number: The number of the event.
-        seq: The number of the observation that reported the event.
+        seq: The sequence number of the observation that produced the event.
         event: A notable event, which is any event except a periodic message.
     """
     raw = event.observation.text
@@ -200,8 +203,8 @@ def event_columns(number: int, seq: int, event: Event) -> StoredEvent:
 
 
 def insert_events(connection: sqlite3.Connection, rows: Sequence[StoredEvent]) -> None:
-    """Insert rows from `event_columns` into the table `event`. The caller commits."""
-    # Many per statement: after each one, the thread waits for the interpreter lock, and FTS5 writes its index.
+    """Insert rows from `event_columns` into the `event` table. The caller commits."""
+    # Insert many rows per statement: after each statement, the thread reacquires the GIL and FTS5 writes its index.
     for at in range(0, len(rows), _ROWS_PER_INSERT):
         some = rows[at : at + _ROWS_PER_INSERT]
         places = ", ".join(["(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"] * len(some))

@@ -1,7 +1,7 @@
-"""Decides which recorded data is too old, although the clock may be wrong now, or may have been wrong before.
+"""Find expired journal data, allowing for a system clock that is wrong now or was wrong in the past.
 
-The length of a recorded span comes from a monotonic clock, so it is right even if its date is not. A date counts only
-after an hour was recorded that agrees with it. That hour can consist of many short runs, but not of sleep.
+Span durations come from a monotonic clock, so they are accurate even if the timestamps are not. A date is trusted only
+once an hour of recorded data agrees with it. That hour may consist of many short runs, but excludes system sleep.
 """
 
 from bisect import bisect_right
@@ -12,15 +12,18 @@ from helios_protocol.timestamps import NS, EpochNs
 
 CONFIRMATION_NS: Final = 3_600 * NS
 _NOTICED_NS: Final = 5 * NS
-"""A sleep is recorded with the next tick, which need not be the first observation after it."""
+"""Allowance for late detection of a system sleep.
+
+A sleep is recorded on the next tick, which may not be the first observation after waking.
+"""
 
 
 class RunPart(NamedTuple):
-    """A part of one run, with the times that were recorded.
+    """A time span within a run, with its timestamps as recorded.
 
     Attributes:
-        begin_ns: The start, by the clock of that time.
-        correction_ns: By how much the clock was changed afterwards, while the same process was recording.
+        begin_ns: Start time according to the system clock at the time of recording.
+        correction_ns: Total clock adjustment made afterwards, while the same process was still recording.
     """
 
     begin_ns: EpochNs
@@ -34,7 +37,7 @@ class RunPart(NamedTuple):
 
 
 def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[EpochNs]) -> list[RunPart]:
-    """Return the spans, each beginning after the last sleep in it. `wake_times_ns` must be sorted."""
+    """Trim each span to start after the last system sleep within it. `wake_times_ns` must be sorted."""
     found = []
     for span in spans:
         count = bisect_right(wake_times_ns, span.end_ns + _NOTICED_NS)
@@ -50,7 +53,7 @@ def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
 
     Args:
         spans: The recorded periods, in the order in which they were recorded.
-        now_ns: The time by the system's clock. It may be wrong.
+        now_ns: The current system time, which may be wrong.
 
     Returns:
         `now_ns`, then a lower bound per span of the last recorded hour: its end plus the time recorded after it.
@@ -66,14 +69,14 @@ def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
 
 
 def count_expired(spans: Sequence[RunPart], now_ns: EpochNs, age_s: float) -> int:
-    """Return how many spans at the start of the list are too old to keep.
+    """Return the number of leading spans that have expired.
 
     A span never expires before an earlier one. A span dated in the future expires when a later span does. If such spans
-    add up to an hour, their date may be correct, so they stay until `age_s` has been recorded after them.
+    add up to an hour, their date may be correct, so they are kept until `age_s` has been recorded after them.
 
     Args:
-        spans: The spans in the order of their recording.
-        now_ns: The time by the system's clock. It may be wrong.
+        spans: The spans in recording order.
+        now_ns: The current system time, which may be wrong.
         age_s: The maximum age.
     """
     estimates = estimate_now(spans, now_ns)
@@ -84,7 +87,7 @@ def count_expired(spans: Sequence[RunPart], now_ns: EpochNs, age_s: float) -> in
     later_ns = sum(span.length_ns for span in spans)
     for number, span in enumerate(spans, 1):
         later_ns -= span.length_ns
-        # The correction may have been the error, so the later of both dates counts.
+        # The correction itself may have been wrong, so use the later of the two timestamps.
         end_ns = span.end_ns + max(0, span.correction_ns)
         if end_ns < limit_ns:
             count = number

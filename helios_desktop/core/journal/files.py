@@ -1,7 +1,7 @@
-"""Opens and creates recording files, with a sentence for the user about everything that can go wrong.
+"""Open and create recording files, translating failures into user-facing errors.
 
-A recording is one complete SQLite file that is no longer written, with a manifest that describes it. A new one is
-written under a temporary name. `core/recordings/saving.py` decides what is in it, since that may need a fold.
+A recording is a finished, self-contained SQLite file with a manifest. New recordings are written under a temporary
+name. Their contents are selected by `core/recordings/saving.py`, because that may require a replay.
 """
 
 import os
@@ -68,7 +68,7 @@ class NothingRecordedError(RecordingError):
 
 
 class CancelledError(Exception):
-    """The user cancelled. The unfinished file was deleted."""
+    """The user cancelled the operation. The partial file has been deleted."""
 
 
 def _stop_if_cancelled() -> None:
@@ -77,12 +77,12 @@ def _stop_if_cancelled() -> None:
 
 
 def open_reader(path: Path) -> JournalReader:
-    """Open a recording or a journal. Raises `RecordingError`. Some damage shows only when the rows are read."""
+    """Open a recording or journal, or raise `RecordingError`. Some damage is only detected when rows are read."""
     try:
         _check_header(path)
         with ExitStack() as stack:
             reader = stack.enter_context(JournalReader(path))
-            reader.meta()  # these are always needed, and their texts can be invalid
+            reader.meta()  # fail early: these tables are always needed and may contain invalid text
             reader.runs()
             _check_source(reader, path)
             stack.pop_all()
@@ -106,12 +106,12 @@ def check_recording(path: Path) -> None:
 
 
 def recovery_advice(path: Path) -> str:
-    """Return a sentence for the user with the `sqlite3` command that recovers data from the damaged file."""
+    """Return a user-facing hint with the `sqlite3` command that recovers data from the damaged file."""
     return f"To save what can still be read: {join_command(['sqlite3', str(path), '.recover'])}"
 
 
 def unreadable(path: Path, error: Failure) -> RecordingError:
-    """Return the error for a file that could not be read. Raises `CancelledError` if that has interrupted SQLite."""
+    """Build the user-facing error for a failed read. Raises `CancelledError` instead if the job was cancelled."""
     _stop_if_cancelled()
 
     if is_damage(error):
@@ -142,12 +142,12 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
 
 @contextmanager
 def reading(path: Path) -> Iterator[None]:
-    """Return a context that converts errors caused by damaged contents to `RecordingError`. It opens nothing.
+    """Convert errors caused by damaged file contents to `RecordingError`. Does not open the file.
 
-    Any `ValueError`, `TypeError` or `OverflowError` counts as damage. Other errors, such as a full disk, pass through.
+    Any `ValueError`, `TypeError` or `OverflowError` counts as damage. Other errors, such as a full disk, propagate.
 
     Args:
-        path: The file that the block reads, to name in the message.
+        path: The file being read, for use in the error message.
     """
     try:
         yield
@@ -178,12 +178,12 @@ def opened(path: Path) -> Iterator[JournalReader]:
 
 
 def _is_content_error(error: Failure) -> bool:
-    """Return whether the contents caused the error: the statements are correct, so what they read must be wrong."""
+    """Return whether the file's contents caused the error. Our SQL is valid, so SQL errors imply bad data."""
     return getattr(error, "sqlite_errorcode", 0) & PRIMARY_CODE in {sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT}
 
 
 def unwritable(path: Path, error: Failure) -> RecordingError:
-    """Return the error for a recording that could not be written."""
+    """Build the user-facing error for a failed write."""
     if isinstance(error, UnsupportedSqliteError):
         return RecordingError(f"Cannot write {path}: {error}. {error.ADVICE}")
     if is_damage(error) or _is_content_error(error):
@@ -195,11 +195,11 @@ def unwritable(path: Path, error: Failure) -> RecordingError:
 
 
 class Progress:
-    """Reports the progress of a long call, and lets the user cancel it.
+    """Progress reporter and cancellation point for a long-running operation.
 
     Args:
         total: The expected number of steps.
-        progress: Called with the share that is done, from 0 to 1.
+        progress: Called with the fraction completed, from 0 to 1.
 
     Attributes:
         done: The number of steps so far.
@@ -217,13 +217,13 @@ class Progress:
         self._progress(min(1.0, self.done / self._total))
 
     def finish(self) -> None:
-        """Report that everything is done."""
+        """Report completion."""
         self._progress(1.0)
 
 
 @dataclass(frozen=True)
 class NewFile:
-    """A recording that is being created: its temporary path, and the connection that writes it."""
+    """The temporary path and writable connection of a recording that is being created."""
 
     path: Path
     connection: sqlite3.Connection
@@ -242,7 +242,7 @@ class NewFile:
 
 @contextmanager
 def new_recording(target: Path) -> Iterator[NewFile]:
-    """Create a temporary recording, which replaces `target` when the `with` block ends, or is deleted after an error.
+    """Create a temporary recording that replaces `target` on success and is deleted on error.
 
     Yields:
         The empty recording. Write to its connection, commit, and call its `finish` within the block.
@@ -257,7 +257,7 @@ def new_recording(target: Path) -> Iterator[NewFile]:
         if is_locked(target):
             raise RecordingError(f"{target} is being written by another process. Choose another file name or folder.")
         with closing(create_recording(unfinished)) as connection:
-            # After any error the file is deleted, so it needs no rollback, and no sync before it is complete.
+            # The file is deleted on any error, so it needs no rollback journal, and no syncing until it is complete.
             connection.execute("PRAGMA journal_mode = OFF")
             connection.execute("PRAGMA synchronous = OFF")
             yield NewFile(unfinished, connection)
@@ -271,8 +271,8 @@ def new_recording(target: Path) -> Iterator[NewFile]:
 
 
 def _replace(new: Path, target: Path) -> None:
-    """Rename the new file to `target`, and delete what was there, including the files that SQLite kept beside it."""
-    # A single file is replaced in one step. If it has a log, move both away first, so that they stay together.
+    """Replace `target` with the new file, deleting the old file and its SQLite sidecar files."""
+    # A single file is replaced atomically. If it has a write-ahead log, move both away first to keep them together.
     old = move_existing(target) if any(Path(f"{target}{ending}").exists() for ending in PARTS[:-1]) else None
     try:
         new.replace(target)
@@ -290,7 +290,7 @@ def _sync(path: Path) -> None:
 
 
 def _check_header(path: Path) -> None:
-    """Raise a different error for each kind of file that SQLite reports in the same way."""
+    """Validate the file header, raising specific errors for cases that SQLite does not distinguish."""
     with path.open("rb") as file:
         header = file.read(_HEADER_BYTES)
     if not header:
@@ -302,14 +302,17 @@ def _check_header(path: Path) -> None:
     is_logged = header[18:19] == b"\x02"
     is_one_page = size == int.from_bytes(header[16:18])
     if is_logged and is_one_page and header[68:72] == bytes(4) and not log.exists():
-        # If an appender is killed early, everything is still in the log, even the application id.
+        # If an appender is killed early, everything is still in the WAL, even the application ID.
         raise RecordingError(f"{path} is empty without {log.name}, which was beside it. Copy that to the same folder.")
     if len(header) < _HEADER_BYTES or size < _min_size(header):
         raise DamagedError("its end is missing")
 
 
 def _min_size(header: bytes) -> int:
-    """Return the least valid size in bytes (SQLite, "Database File Format"), 0 for a journal, which can have a log."""
+    """Return the minimum valid file size in bytes according to the header (SQLite, "Database File Format").
+
+    Returns 0 for a journal, whose pages may still be in the write-ahead log.
+    """
     page_size = int.from_bytes(header[16:18])
     is_logged = header[18] != 1
     is_count_valid = header[24:28] == header[92:96]

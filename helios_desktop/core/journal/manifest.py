@@ -1,4 +1,4 @@
-"""The manifest of a recording: its cluster, its time range, how much it contains, and what is missing."""
+"""The recording manifest, which summarizes a file's cluster, time range, contents and gaps."""
 
 from bisect import bisect_right
 from collections.abc import Mapping, Sequence
@@ -17,13 +17,13 @@ from helios_desktop.core.model.observation import Int64
 from helios_protocol.timestamps import NS, EpochNs
 
 MANIFEST: Final = "manifest"
-"""This is the manifest's key in `meta`. A journal has no manifest, because it grows."""
+"""Key of the manifest in the `meta` table. Journals store no manifest, because they keep growing."""
 
 BETWEEN_RUNS: Final = "not recording"
-"""This is the reason of a gap between two runs. Programs read it, so it never changes."""
+"""Reason string for a gap between two runs. Other programs rely on this value, so it must not change."""
 
 DELETED: Final = "let go"
-"""This is the reason of a gap that retention left within a run. Programs read it, so it never changes."""
+"""Reason string for a gap that retention left within a run. Other programs rely on it, so it must not change."""
 
 
 class MissingSpan(Struct, frozen=True):
@@ -31,7 +31,7 @@ class MissingSpan(Struct, frozen=True):
 
     Attributes:
         reason: `BETWEEN_RUNS`, `DELETED`, or the reason of a `RecordingGap`. Show `reason_text` to the user.
-        lost: The minimum number of missing observations; 0 if unknown.
+        lost: The minimum number of missing observations, or 0 if unknown.
     """
 
     since_ns: Int64
@@ -41,28 +41,28 @@ class MissingSpan(Struct, frozen=True):
 
     @property
     def reason_text(self) -> str:
-        """The reason in words for the user."""
+        """The user-facing description of `reason`."""
         texts = {BETWEEN_RUNS: "the cluster was not being monitored", DELETED: "deleted by retention"}
         return texts.get(self.reason, self.reason)
 
 
 class Manifest(Struct, frozen=True):
-    """Facts about a recording or a journal at one point in time.
+    """A point-in-time summary of a recording or journal.
 
     Attributes:
-        format: The version of the tables.
-        cluster: The name of the cluster; "" if unknown.
-        environment: The name of the environment; "" if unknown.
-        sources: The addresses of the gateways, without secrets.
-        observers: The names of the gateways that reported something.
-        first_ns: When the first observation was received, as `EpochNs`; None if there are no observations.
-        last_ns: When the last observation was received, as `EpochNs`; None if there are no observations.
+        format: The schema version.
+        cluster: The cluster name, or "" if unknown.
+        environment: The environment name, or "" if unknown.
+        sources: The gateway addresses, without credentials.
+        observers: The names of the gateways that reported events.
+        first_ns: Arrival time of the first observation as `EpochNs`, or None if there are no observations.
+        last_ns: Arrival time of the last observation as `EpochNs`, or None if there are no observations.
         observations: The number of observations.
         events: The number of events, including periodic messages.
         gaps: The missing periods, oldest first.
         notes: The number of notes.
-        program: The version that wrote the file; for a journal, the version of the last run.
-        created_ns: When the file was saved; for a journal, when its first run began.
+        program: The application version that wrote the file or, for a journal, its last run.
+        created_ns: The time at which the file was saved or, for a journal, its first run started.
     """
 
     format: int
@@ -81,19 +81,19 @@ class Manifest(Struct, frozen=True):
 
 
 def read_manifest(reader: JournalReader) -> Manifest:
-    """Return the stored manifest of a recording with the current number of notes, or the current facts about a journal.
+    """Return a recording's stored manifest with an up-to-date note count, or compute the manifest for a journal.
 
     Raises `sqlite3.Error`.
     """
     try:
         stored = msgspec.json.decode(reader.meta().get(MANIFEST, ""), type=Manifest)
-    except msgspec.MsgspecError:  # it has none, or that of a later version
+    except msgspec.MsgspecError:  # the manifest is missing or uses a newer format
         return compute_manifest(reader)
     return replace(stored, notes=len(reader.notes()))
 
 
 def compute_manifest(reader: JournalReader) -> Manifest:
-    """Read a journal's or recording's current summary, such as its cluster, time range, counts and gaps."""
+    """Compute a manifest from the current contents of a journal or recording."""
     meta = reader.meta()
     runs = reader.runs()
     extent = reader.extent()
@@ -121,18 +121,19 @@ def cluster_meta(meta: Mapping[str, str]) -> dict[str, str]:
         meta: The result of `JournalReader.meta`.
 
     Returns:
-        All entries, such as "cluster", "environment" and "sources", except "manifest", "owner" and "places".
+        All entries, such as "cluster", "environment" and "sources", except `MANIFEST`, `OWNER`, `PLACES` and
+        `CLOCK_DIFFERS`.
     """
     return {key: value for key, value in meta.items() if key not in {MANIFEST, OWNER, PLACES, CLOCK_DIFFERS}}
 
 
 def encode_manifest(manifest: Manifest) -> str:
-    """Return the text to store under the key `MANIFEST` in the table `meta`."""
+    """Serialize a manifest for storage under the `MANIFEST` key in the `meta` table."""
     return msgspec.json.encode(manifest).decode()
 
 
 class GapCoverage:
-    """Finds out whether a period is within one of many gaps, without checking each of them."""
+    """Index for testing whether a period lies within a recording gap, without a linear scan."""
 
     def __init__(self, gaps: Sequence[RecordingGap]) -> None:
         ordered = sorted(gaps, key=attrgetter("since_ns"))
@@ -146,7 +147,7 @@ class GapCoverage:
 
 
 def missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[MissingSpan, ...]:
-    """Return the periods of which nothing, or not everything, is in the file, oldest first.
+    """Return the periods that are partly or completely missing from the file, oldest first.
 
     Args:
         reader: The journal or recording.
@@ -163,9 +164,9 @@ def missing_spans(reader: JournalReader, runs: Sequence[RunRow]) -> tuple[Missin
                     spans.append(MissingSpan(before.last_ns, after.first_ns, DELETED))
                 continue
             run = runs[at]
-            # If the clock was set, no time is missing. If the previous run was killed, a gap already covers this time.
+            # A clock change loses no time. If the previous run was killed, a gap already covers this period.
             is_covered = coverage.covers(before.last_ns, max(before.last_ns, run.started_ns))
-            # One gateway can take over from another that ran at the same time. Both have a tick per second.
+            # A gateway may take over from another that was running concurrently. Both tick once per second.
             is_seamless = run.started_ns <= before.last_ns and after.first_ns - before.last_ns <= NS
             if run.clock_change_ns is None and after.first_ns > before.last_ns and not (is_covered or is_seamless):
                 spans.append(MissingSpan(before.last_ns, after.first_ns, BETWEEN_RUNS))

@@ -1,4 +1,4 @@
-"""Detect recordings from a source that this installation has no reader for."""
+"""Detect recordings that require a source plugin that is not installed."""
 
 import zlib
 from contextlib import suppress
@@ -15,7 +15,10 @@ from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.json_codec import DECODE_ERRORS
 
 _RELEASED: Final = frozenset({"etcd", LOG_SOURCE})
-"""Releases write these names. Any other is that of a later version, whose events are shown as recorded."""
+"""Source names written by released versions.
+
+Any other name comes from a newer version, and its events are shown as recorded.
+"""
 _MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 _FIRST_OBSERVATIONS: Final = 100
 
@@ -29,9 +32,10 @@ class _State(msgspec.Struct):
 
 
 def missing_source(reader: JournalReader) -> str | None:
-    """Return the name of a recorded source without a reader, such as `LOG_SOURCE`; None if there is none.
+    """Return the name of a recorded source that has no installed reader, such as `LOG_SOURCE`, or None.
 
-    A short recording names its source only in its first observations, so these are checked besides the last checkpoint.
+    Checks the first observations as well as the last checkpoint, because a short recording names its source only in
+    those observations.
     """
     missing = _RELEASED - SOURCES.keys()
     if reader.meta().get("sources"):

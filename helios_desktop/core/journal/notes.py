@@ -1,4 +1,4 @@
-"""Notes on an event, a time or a range, and how they are stored."""
+"""Create and store user notes attached to an event, a point in time or a time range."""
 
 import re
 import sqlite3
@@ -19,12 +19,12 @@ class Note(Struct, frozen=True, gc=False):
     """A user's note, whose `text` can be empty. Create it with `new_note`.
 
     Attributes:
-        id: Never changes. Saving a note with the same id replaces this note.
+        id: Stable identifier. Saving a note with the same ID replaces this note.
         at_ns: The time that the note is about.
-        until_ns: The end of a range; None for a single time.
+        until_ns: The end of a range, or None for a single point in time.
         event: The number of the event that the note is about, if any.
-        text: What the user wrote.
-        written_ns: When the note was written.
+        text: The note's text.
+        written_ns: The time at which the note was written.
     """
 
     id: int
@@ -36,13 +36,13 @@ class Note(Struct, frozen=True, gc=False):
 
 
 class PutNote(Struct, frozen=True, gc=False):
-    """Save a note. It replaces the note with the same id."""
+    """Write operation that saves a note, replacing any note with the same ID."""
 
     note: Note
 
 
 class RemoveNote(Struct, frozen=True, gc=False):
-    """Delete the note with this `Note.id`."""
+    """Write operation that deletes the note with the given ID."""
 
     id: int
 
@@ -53,17 +53,17 @@ def new_note(
     """Return a new note, without saving it.
 
     Args:
-        text: The text, which `tidy_text` cleans; can be empty.
-        written_ns: The current time. The id is this time in microseconds.
+        text: The note's text, which is sanitized with `tidy_text`. May be empty.
+        written_ns: The current time. The ID is this time in microseconds.
         at_ns: The time that the note is about.
-        until_ns: The end of a range; None for a single time.
+        until_ns: The end of a range, or None for a single point in time.
         event: The number of the event that the note is about, if any.
     """
     return Note(written_ns // 1_000, at_ns, until_ns, event, tidy_text(text), written_ns)
 
 
 def tidy_text(text: str) -> str:
-    """Return the text as it is stored: cut to `MAX_CHARACTERS`, without control characters except tab and newline."""
+    """Truncate note text to `MAX_CHARACTERS` and replace control characters, except tab and newline, with spaces."""
     plain = _HARMFUL.sub(" ", text.replace("\r\n", "\n").replace("\r", "\n")).strip()
     return plain if len(plain) <= MAX_CHARACTERS else plain[: MAX_CHARACTERS - 1] + "…"
 

@@ -1,4 +1,4 @@
-"""Where journals are, and what journals and recordings are named."""
+"""File locations and naming for journals and recordings."""
 
 import hashlib
 import re
@@ -28,9 +28,9 @@ def journal_path(cluster: str, folder: Path | None = None) -> Path:
     """Return the path of a cluster's journal, which may not exist yet.
 
     Args:
-        cluster: The id of a saved cluster, `scheme-host-port` of an address, or a name that begins with `DEMO`. Each
-            value has its own file, even if the file system ignores case.
-        folder: The folder of the journals; None for `journal_folder()`.
+        cluster: The ID of a saved cluster, `scheme-host-port` of an address, or a name that starts with `DEMO`. Each
+            value maps to a distinct file, even on a case-insensitive file system.
+        folder: The journal folder. Defaults to `journal_folder()`.
     """
     plain = unicodedata.normalize("NFKD", cluster).lower()
     name = _UNSAFE.sub("-", plain).strip("-.")[:_MAX_NAME_LENGTH]
@@ -40,7 +40,7 @@ def journal_path(cluster: str, folder: Path | None = None) -> Path:
 
 
 def is_set_aside(path: Path) -> bool:
-    """Return whether the file name has the timestamp that `set_aside` adds to a journal that cannot be continued."""
+    """Return whether the file name contains the timestamp that `set_aside` adds to an unusable journal."""
     return re.search(r"-\d{8}T\d{6}", path.stem) is not None
 
 
@@ -49,7 +49,7 @@ def set_aside(path: Path, label: str) -> Path:
 
     Args:
         path: The journal. No connection to it may be open.
-        label: Why the journal is not continued, such as "damaged".
+        label: The reason for retiring the journal, such as "damaged".
 
     Raises:
         OSError: Renaming failed. The file keeps its name.

@@ -1,8 +1,8 @@
-"""Deletes old observations from a journal: by age, by size, and if the disk is nearly full.
+"""Journal retention: delete old data to enforce the age, size and free disk space limits.
 
-A journal is deleted in segments, from one checkpoint to the next, so that every later point in time can still be
-reached. If the disk is nearly full, the largest journals give up data first, so that a cluster that floods does not
-cost the others theirs.
+Data is deleted in segments, from one checkpoint to the next, so that every later point in time remains seekable. When
+disk space is low, the largest journals are trimmed first, so that one noisy cluster cannot evict the history of the
+others.
 """
 
 import logging
@@ -34,14 +34,14 @@ GIB: Final = 1024**3
 DAY_S: Final = 86_400.0
 PAGES_PER_STEP: Final = 1_000
 _SHARE_PER_STEP: Final = 0.005
-"""One step deletes this share of the segments. Each step reads all of them, so one by one would take minutes."""
+"""Fraction of segments to delete per step. Each step scans all segments, so deleting one at a time takes minutes."""
 SPARE_PAGES: Final = 1_000
-"""This many empty pages stay in the file. New rows use them, so that the file neither shrinks nor grows."""
+"""Number of free pages to keep for reuse by new rows, so that the file does not keep shrinking and growing."""
 DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
 LOG_INTERVAL_NS: Final = 3_600 * NS
-"""A full journal loses a segment every few minutes, so each reason is logged only this often."""
+"""Minimum interval between log messages for each deletion reason. A full journal is trimmed every few minutes."""
 NOTE_MARGIN_NS: Final = 60 * NS
-"""This much before and after a note is kept with it."""
+"""Time before and after a note that is protected from deletion."""
 _BOUNDARIES: Final = (
     "SELECT json_group_array(json_array(seq, at_ns, event, is_checkpoint, run)) FROM ("
     "SELECT seq, at_ns, next_event AS event, run, 1 AS is_checkpoint FROM checkpoint "
@@ -52,7 +52,7 @@ _IS_SET: Final = "SELECT 1 FROM meta WHERE key = ? AND value != ''"
 
 
 class _Boundary(msgspec.Struct, array_like=True, gc=False):
-    """A checkpoint or the start of a run, as `_BOUNDARIES` selects it."""
+    """A segment boundary (a checkpoint or the start of a run), as returned by the `_BOUNDARIES` query."""
 
     seq: int
     at_ns: int
@@ -62,7 +62,7 @@ class _Boundary(msgspec.Struct, array_like=True, gc=False):
 
 
 class _Note(msgspec.Struct, array_like=True, gc=False):
-    """What a note refers to, as `_NOTES` selects it."""
+    """The time range and event that a note refers to, as returned by the `_NOTES` query."""
 
     since_ns: int
     until_ns: int
@@ -72,22 +72,22 @@ class _Note(msgspec.Struct, array_like=True, gc=False):
 _boundaries: Final = msgspec.json.Decoder(list[_Boundary]).decode
 _notes: Final = msgspec.json.Decoder(list[_Note]).decode
 _kept_bytes: Final[dict[Path, int]] = {}
-"""The journals that this process records, and how much of each cannot be deleted. Each thread writes its own entry."""
+"""Undeletable bytes in each journal that this process is recording. Each writer thread updates its own entry."""
 
 
 @dataclass(frozen=True)
 class Segment:
-    """The unit of deletion: the observations from one checkpoint or start of a run to the next.
+    """The unit of deletion: the observations between two consecutive checkpoints or run starts.
 
     Attributes:
-        after_seq: The observation number just before the segment.
-        until_seq: The last observation number in the segment.
+        after_seq: The sequence number just before the segment.
+        until_seq: The last sequence number in the segment.
         end_ns: The time of the next checkpoint, or the start of the next run.
-        has_checkpoint: The segment begins at a checkpoint, otherwise at the start of a run.
-        ends_run: The next segment belongs to another run, which may have begun much later.
-        share: The segment's part of all observations in the file, from 0 to 1.
-        has_note: A note is in or near the segment, which protects it from deletion.
-        run: The id of the run.
+        has_checkpoint: Whether the segment starts at a checkpoint rather than at the start of a run.
+        ends_run: Whether the next segment belongs to another run, which may have started much later.
+        share: The fraction of the file's observations that are in this segment, from 0 to 1.
+        has_note: Whether a note in or near the segment protects it from deletion.
+        run: The run ID.
     """
 
     after_seq: int
@@ -116,7 +116,7 @@ def free_bytes(folder: Path) -> int:
 
 
 class Retention:
-    """Keeps a journal within its limits on age, size and free disk space by deleting the oldest data.
+    """Retention policy that deletes a journal's oldest data to meet the age, size and free disk space limits.
 
     Call `step` regularly, `check_free_space` before writing, and `close` when recording ends. Make all calls in
     the thread that owns the journal's SQLite connection.
@@ -146,11 +146,11 @@ class Retention:
         self._logged_ns: dict[str, int] = {}
 
     def close(self) -> None:
-        """Remove this journal from the journals that free disk space together. Call it when recording ends."""
+        """Unregister this journal from the shared disk space accounting. Call this when recording ends."""
         _kept_bytes.pop(self._path, None)
 
     def check_free_space(self, connection: sqlite3.Connection) -> None:
-        """Check that the disk has room for the journal. The free space is measured at most every few seconds.
+        """Check that there is enough disk space to write. The measurement is cached for a few seconds.
 
         Args:
             connection: The open journal, to find out how much could be deleted.
@@ -165,16 +165,17 @@ class Retention:
             self._is_short = self._free(self._path.parent) < self._limits().free_bytes
             self._checked_ns = now_ns
             if self._is_short:
-                # Check this here too: without writing there are no steps, and deleting may help by now.
+                # Re-evaluate here too: `step` does not run while writes are suspended, and deleting data may now free
+                # enough space.
                 self._is_short_of_disk(connection, read_segments(connection))
         if self._is_short and not self._can_help:
             raise LowDiskSpaceError(f"less than {amount_text(self._limits().free_bytes / GIB, 'GB')} free")
 
     def step(self, connection: sqlite3.Connection) -> bool:
-        """Do one small step of enforcing the limits: delete the oldest segments, or else shrink the file.
+        """Perform one incremental retention step: delete the oldest segments if necessary, or else shrink the file.
 
         Returns:
-            True if there may be more to do, so that the caller should call again soon.
+            True if there may be more to do, in which case the caller should call again soon.
         """
         chosen = self._choose(connection)
         if chosen is None:
@@ -190,7 +191,7 @@ class Retention:
         return True
 
     def _choose(self, connection: sqlite3.Connection) -> tuple[list[Segment], str] | None:
-        """Return the first segments that exceed a limit, and the reason for the log. None if there are none."""
+        """Return the next segments to delete and the reason to log, or None if there is nothing to delete."""
         segments = read_segments(connection)
         limits = self._limits()
         is_short = self._is_short_of_disk(connection, segments)
@@ -209,14 +210,14 @@ class Retention:
         return None
 
     def _is_short_of_disk(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:
-        """Return whether the disk is too full, and this journal is among those that must free space.
+        """Return whether disk space is low and this journal should delete data to free some.
 
-        If all of them together cannot free enough, their data is better kept.
+        If all journals combined cannot free enough space, nothing is deleted.
         """
         used_bytes = _used_bytes(connection)
         deletable = round(used_bytes * sum(segment.share for segment in segments if not segment.has_note))
         _kept_bytes[self._path] = used_bytes - deletable
-        # The file shrinks only when its log is copied back. Count the pages that are free by then.
+        # The file only shrinks at the next WAL checkpoint, so count the pages that will be released then.
         returning = max(0, self._path.stat().st_size - used_bytes)
         lacking = self._limits().free_bytes - self._free(self._path.parent) - returning
         others = _deletable_beside(self._path) if lacking > 0 else []
@@ -228,7 +229,7 @@ class Retention:
 def delete_before(path: Path, limit_ns: float) -> None:
     """Delete the data before `limit_ns` (epoch nanoseconds) from a journal, unless the journal is being recorded.
 
-    Notes keep the data around them. A journal of which nothing is left is removed.
+    Data near notes is preserved. If no data would remain, the file is removed.
 
     Raises:
         Failure: The file cannot be read or written.
@@ -255,7 +256,10 @@ def delete_before(path: Path, limit_ns: float) -> None:
 
 
 def _deletable_beside(path: Path) -> list[int]:
-    """Return how many bytes each other journal in this folder can free, by its present size: it may grow fast."""
+    """Return the number of bytes that each other journal in this folder can free.
+
+    Uses the current file sizes, because a journal may grow quickly.
+    """
     sizes = []
     for other, kept in _kept_bytes.copy().items():
         if other != path and other.parent == path.parent:
@@ -265,19 +269,19 @@ def _deletable_beside(path: Path) -> list[int]:
 
 
 def read_segments(connection: sqlite3.Connection) -> list[Segment]:
-    """Return the segments that still have rows in the journal database `connection`, oldest first.
+    """Return the journal's segments that still contain rows, oldest first.
 
     A segment is the unit of deletion: the observations from one checkpoint or start of a run to the next.
     The observations after the last such boundary are not included.
     """
-    # One row as JSON: for each row, a thread would wait for the interpreter lock.
+    # Fetch a single JSON row to avoid reacquiring the GIL for every row.
     boundaries = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])
     notes = _notes(connection.execute(_NOTES).fetchone()[0])
     last_seq = connection.execute(
         "SELECT coalesce((SELECT last_seq FROM chunk ORDER BY first_seq DESC LIMIT 1), 0)"
     ).fetchone()[0]
 
-    # The start of a run is still a boundary when its first segments were deleted. They do not count.
+    # A run's start remains a boundary after its first segments are deleted. Skip such empty segments.
     pairs = [
         (begin, end) for begin, end in pairwise(boundaries) if begin.is_checkpoint or _has_rows(connection, begin, end)
     ]
@@ -293,7 +297,7 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
 
 
 def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> EpochNs:
-    """Return when a segment's data ends. `connection` is the segment's journal.
+    """Return the time at which a segment's data ends.
 
     This is `segment.end_ns`, unless the segment ends a run. Then it is the time of the last observation, or
     `segment.begin_ns` if there is none.
@@ -334,12 +338,12 @@ def _has_rows(connection: sqlite3.Connection, begin: _Boundary, end: _Boundary) 
 
 
 def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> list[RunPart]:
-    """Return one span per segment, and one for what was recorded after the last segment."""
+    """Return one span per segment, plus one for the data recorded after the last segment."""
     corrections = {}
     later_ns = 0
     for run, change_ns in connection.execute("SELECT id, clock_change_ns FROM run ORDER BY id DESC").fetchall():
         corrections[run] = later_ns
-        # A run without a change of the clock is the first of its process. The process before had its own clock.
+        # A run without a clock change is the first of its process, so corrections do not carry over to earlier runs.
         later_ns = later_ns + change_ns if change_ns else 0
 
     spans = [
@@ -356,13 +360,13 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
 
 
 def read_wake_times(connection: sqlite3.Connection) -> list[EpochNs]:
-    """Return the times in a journal at which this machine woke from sleep, sorted."""
+    """Return the recorded times at which the host woke from sleep, in ascending order."""
     rows = select_integers(connection, "SELECT at_ns FROM event WHERE type = 'monitor_suspended'", 1)
     return sorted(at_ns for (at_ns,) in rows)
 
 
 def _delete_segment(connection: sqlite3.Connection, segment: Segment) -> None:
-    """Delete a segment and its checkpoint, gaps that are older than all observations, and runs without any data."""
+    """Delete a segment and its checkpoint, then clean up empty runs and gaps that predate all observations."""
     with connection:
         delete_chunks(connection, segment.after_seq + 1, segment.until_seq)
         if segment.has_checkpoint:
@@ -384,11 +388,11 @@ def _used_bytes(connection: sqlite3.Connection) -> int:
 
 
 def _shrink(connection: sqlite3.Connection, spare_pages: int) -> bool:
-    """Return some empty pages at the end of the file to the disk. Return whether there are more."""
+    """Release a batch of free pages to the file system, and return whether more remain."""
     empty = _pragma(connection, "freelist_count") - spare_pages
     if empty <= 0:
         return False
-    # As a script, because this returns a row per page, and a thread would wait for the interpreter lock at each.
+    # Use `executescript`: the pragma returns one row per page, and `execute` would reacquire the GIL for each row.
     connection.executescript(f"PRAGMA incremental_vacuum({min(empty, PAGES_PER_STEP)})")
     return empty > PAGES_PER_STEP
 

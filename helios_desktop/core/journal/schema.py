@@ -1,16 +1,17 @@
-"""The tables of journals and recordings. `docs/reference/recording-format.md` describes them for other programs.
+"""SQLite schema for journals and recordings, documented in `docs/reference/recording-format.md`.
 
-A journal is written continuously, and a recording is a finished copy of a part of one. Both have:
+A journal is written continuously, and a recording is a finished copy of part of a journal. Both contain:
 
-- every observation, in compressed chunks (`chunk.py`). Everything else can be derived from these again;
-- the notable events as rows (`events.py`), with an index and a full-text index. Periodic messages, which are nearly all
-  events, have no rows: they are decoded from the chunks when they are asked for (`search.py`);
-- checkpoints of the folded state, so that the state at any time takes only a few chunks to compute.
+- every observation, in compressed chunks (`chunk.py`). Everything else can be rebuilt from the observations;
+- notable events as rows (`events.py`), with an index and a full-text index. Periodic messages, which make up nearly all
+  events, have no rows and are decoded from the chunks on demand (`search.py`);
+- state checkpoints, so that reconstructing the state at any time only requires replaying a few chunks.
 
-Observations have rising numbers (`seq`), and so have events. All times are nanoseconds since the Unix epoch.
+Observations have increasing sequence numbers (`seq`), and events have increasing numbers of their own. All timestamps
+are in nanoseconds since the Unix epoch.
 
-A file must have exactly these statements, so any change to them needs a new `VERSION`, and a way to read
-the earlier ones from 4 on: `tests/compatibility` opens a recording of each release.
+A file's schema must match these statements exactly. Any change requires a new `VERSION` and continued read support for
+versions 4 and later. `tests/compatibility` opens a recording from each release.
 """
 
 import sqlite3
@@ -27,20 +28,20 @@ from helios_desktop.core.journal.errors import (
 )
 
 APPLICATION_ID: Final = 0x48_45_4C_49
-"""The `application_id` in the header of the file spells “HELI”. `file` and this program recognise it."""
+"""The SQLite `application_id` ("HELI" in ASCII), which identifies the format to `file` and to this application."""
 VERSION: Final = 4
 OWNER: Final = "owner"
 PLACES: Final = "places"
-"""A cluster finds its journal by these keys in `meta` (`journal_lookup.py`). A recording does not have them."""
+"""`meta` keys used to match a cluster to its journal (see `journal_lookup.py`). Not present in recordings."""
 CLOCK_DIFFERS: Final = "clock_differs"
-"""This key is not empty if the servers' time last differed from ours by more than a day."""
+"""`meta` key whose value is non-empty if the last observed clock offset to the servers exceeded a day."""
 
 HAS_OTHER_CHARACTERS: Final = (
     "summary || type || node || observer || raw GLOB '*[^\t\n -\u012f\u2010-\u205f\u2190-\u21ff]*'"
 )
-"""This is the condition for events with characters other than common Latin letters, punctuation and arrows.
+"""SQL condition that matches events with characters other than common Latin letters, punctuation and arrows.
 
-FTS5 knows only Unicode 6.1, so it can find other words in these events than `event_filter.tokens` does.
+FTS5 only supports Unicode 6.1, so it may tokenize these events differently from `event_filter.tokens`.
 """
 
 _TABLES: Final = f"""
@@ -138,13 +139,13 @@ CREATE TABLE meta (
     key TEXT PRIMARY KEY,
     value TEXT NOT NULL
 ) WITHOUT ROWID;
-"""  # noqa: S608 - ours
+"""  # noqa: S608 - trusted SQL
 
 _STATISTICS: Final = frozenset(
     ("table", name, name, f"CREATE TABLE {name}({columns})")
     for name, columns in (("sqlite_stat1", "tbl,idx,stat"), ("sqlite_stat4", "tbl,idx,neq,nlt,ndlt,sample"))
 )
-"""SQLite adds these tables to a file if someone runs ANALYZE."""
+"""Schema entries for the statistics tables that SQLite adds if someone runs ANALYZE."""
 
 _SCHEMA: Final = "SELECT type, name, tbl_name, sql FROM sqlite_schema"
 
@@ -160,7 +161,7 @@ class _Entry(NamedTuple):
 
 @cache
 def is_supported() -> bool:
-    """Return whether this SQLite has what journals need. Some builds of versions before 3.38 also do."""
+    """Return whether the SQLite library has all required features. Some builds older than 3.38 also qualify."""
     try:
         with closing(sqlite3.connect(":memory:")) as connection:
             create(connection)
@@ -178,10 +179,14 @@ def create(connection: sqlite3.Connection) -> None:
 
 
 def check(connection: sqlite3.Connection) -> None:
-    """Check that a file is a journal or a recording of this version, without reading any row of its tables.
+    """Validate a file's application ID, version and schema without reading any table rows.
 
-    The schema must be exactly ours: another view, virtual table, generated column or trigger could run endlessly.
-    Raises `SchemaError`, `DamagedError` if a table is missing, and `sqlite3.DatabaseError` if it is not an SQLite file.
+    The schema must match exactly, because a foreign view, virtual table, generated column or trigger could run forever.
+
+    Raises:
+        SchemaError: The file belongs to another program or version, or its schema was altered.
+        DamagedError: A table is missing.
+        sqlite3.DatabaseError: The file is not an SQLite database.
     """
     (application,) = connection.execute("PRAGMA application_id").fetchone()
     (version,) = connection.execute("PRAGMA user_version").fetchone()

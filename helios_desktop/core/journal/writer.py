@@ -1,4 +1,4 @@
-"""Writes batches of observations into a journal or a recording, each batch in one transaction."""
+"""Write batches of observations to a journal or recording, one transaction per batch."""
 
 import sqlite3
 from collections.abc import Mapping, Sequence
@@ -28,19 +28,19 @@ from helios_protocol.timestamps import EpochNs
 PUT_CHECKPOINT: Final = "INSERT OR IGNORE INTO checkpoint VALUES (?, ?, ?, ?, ?, ?, ?)"
 PUT_GAP: Final = "INSERT INTO gap (since_ns, until_ns, reason, lost) VALUES (?, ?, ?, ?)"
 NOT_FETCHED: Final = "not fetched from the recorder yet"
-"""This is the reason of a gap that the recording of a gateway will fill."""
+"""Reason string for a gap that will be backfilled from a gateway's recording."""
 
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """The folded state after everything that was written before it.
+    """A snapshot of the cluster state after all previously written observations.
 
     Attributes:
-        at_ns: The time of the state.
-        next_event: The number of the first event after the checkpoint.
-        fold: The version of the fold that computed the state.
+        at_ns: Timestamp of the state.
+        next_event: Number of the first event after the checkpoint.
+        fold: Version of the reducer that computed the state.
         state: The state, encoded by the monitor.
-        samples: The samples of the graphs since the previous checkpoint, encoded by the monitor.
+        samples: Graph samples since the previous checkpoint, encoded by the monitor.
     """
 
     at_ns: EpochNs
@@ -52,11 +52,11 @@ class Checkpoint:
 
 @dataclass(frozen=True)
 class RecordingGap:
-    """A period in which some or all observations were not recorded, as the journal stores it.
+    """A period in which some or all observations were not recorded.
 
     Attributes:
         reason: A clause such as "disk full", or `NOT_FETCHED` for history that is still to be fetched from a gateway.
-        lost: The minimum number of missing observations; 0 if unknown.
+        lost: The minimum number of missing observations, or 0 if unknown.
     """
 
     since_ns: EpochNs
@@ -67,14 +67,14 @@ class RecordingGap:
 
 @dataclass(frozen=True)
 class NewRun:
-    """Ends the run and begins another one with the checkpoint that follows.
+    """Write operation that ends the current run and starts a new one from the checkpoint that follows.
 
     Attributes:
-        ended_ns: The end of the old run, by the old clock if the clock was set.
-        started_ns: The start of the new run, by the new clock.
+        ended_ns: The end of the old run, according to the old clock if the clock was changed.
+        started_ns: The start of the new run, according to the new clock.
         first_event: The number of the new run's first event.
-        history_since_ns: If a gateway recorded what happened before `started_ns`, the earliest time to fetch from it.
-        about: Facts for `meta`, which replace those with the same keys.
+        history_since_ns: The earliest time to backfill, if a gateway has history from before `started_ns`.
+        about: Entries to upsert in the `meta` table.
     """
 
     ended_ns: EpochNs
@@ -86,7 +86,7 @@ class NewRun:
 
 @dataclass(frozen=True)
 class UpdateMetadata:
-    """An item for `Writer.write` that adds or replaces entries of the table `meta`, such as `{"cluster": "prod"}`."""
+    """Write operation that upserts entries in the `meta` table, such as `{"cluster": "prod"}`."""
 
     about: Mapping[str, str]
 
@@ -95,12 +95,13 @@ Item = RecordedObservation | UpdateMetadata | Checkpoint | RecordingGap | PutNot
 
 
 class Writer:
-    """Appends to an open file. All calls belong to one thread. Each is a transaction and may raise `sqlite3.Error`.
+    """Synchronous, single-threaded writer for an open journal or recording.
 
-    After an error, the writer can still be used: nothing of the failed call was written.
+    Each call is one transaction and may raise `sqlite3.Error`. A failed call is rolled back, and the writer remains
+    usable.
 
     Args:
-        connection: From `open_journal` or `create_recording`. The caller closes it.
+        connection: A connection from `open_journal` or `create_recording`. The caller must close it.
     """
 
     def __init__(self, connection: sqlite3.Connection) -> None:
@@ -108,11 +109,11 @@ class Writer:
         self._run = 0
         self._run_first_seq = 0
         self.last_seq = 0
-        """The number of the last observation."""
+        """The sequence number of the last observation."""
         self.last_event = 0
-        """The highest event number used so far, even if deleted; 0 for none. New events need higher numbers."""
+        """The highest event number ever used, including deleted events, or 0. New events need higher numbers."""
         self._chunk: ChunkBuilder | None = None
-        """The last chunk, while it takes more observations."""
+        """The chunk that is currently being appended to, if any."""
         self._load()
 
     def begin_run(
@@ -125,16 +126,16 @@ class Writer:
         *,
         unended: str = "",
     ) -> None:
-        """Begin a run, whose state starts from scratch.
+        """Start a new run with an empty state.
 
         Args:
-            started_ns: The start.
-            first_event: The number of the first event, above `last_event`.
-            program: The version of this program.
-            fold: The `FOLD_VERSION` of the rules that derive the events.
-            first_seq: The number of the first observation, above `last_seq`; None for the next number.
-            unended: If the previous run was killed, the reason of the gap after its last observation, such as "the
-                program ended before everything was written"; "" for no gap.
+            started_ns: The start time.
+            first_event: Number of the first event. Must be greater than `last_event`.
+            program: The application version.
+            fold: The `FOLD_VERSION` of the reducer that derives the events.
+            first_seq: Sequence number of the first observation, greater than `last_seq`. Defaults to the next number.
+            unended: Gap reason to record if the previous run was killed, such as "the program ended before everything
+                was written". If empty, no gap is recorded.
         """
         first_seq = self.last_seq + 1 if first_seq is None else first_seq
         with self._connection:
@@ -144,14 +145,14 @@ class Writer:
         self._load()
 
     def resume_run(self, started_ns: EpochNs, last_seq: int) -> bool:
-        """Continue the last run after the file was opened again.
+        """Resume the last run after reopening the file.
 
         Args:
-            started_ns: When the caller's run began.
-            last_seq: The number of the last observation that the caller wrote.
+            started_ns: The start time of the caller's run.
+            last_seq: The sequence number of the last observation that the caller wrote.
 
         Returns:
-            False if the file has no run, has a later run, or ends with another observation.
+            False if the file has no run, has a later run, or ends with a different observation.
         """
         row = self._connection.execute("SELECT id, started_ns FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()
         if row is None or row[1] > started_ns or self.last_seq != last_seq:
@@ -160,16 +161,16 @@ class Writer:
         return True
 
     def delete_gap(self, gap: RecordingGap) -> None:
-        """Forget a gap that has been filled."""
+        """Delete a gap that has been backfilled."""
         with self._connection:
             self._connection.execute("DELETE FROM gap WHERE since_ns = ? AND reason = ?", (gap.since_ns, gap.reason))
 
     def make_single_file(self) -> None:
-        """Move the write-ahead log into the file, so that the file alone can be copied."""
+        """Merge the write-ahead log into the main file, so that the file can be copied on its own."""
         self._connection.execute("PRAGMA journal_mode = DELETE")
 
     def describe(self, about: Mapping[str, str]) -> None:
-        """Add or replace entries of the table `meta`, such as "cluster" (its name), "environment" and "sources"."""
+        """Upsert entries in the `meta` table, such as "cluster" (the cluster name), "environment" and "sources"."""
         with self._connection:
             self._write_meta(about)
 
@@ -179,7 +180,7 @@ class Writer:
             self._connection.execute("UPDATE run SET ended_ns = ? WHERE id = ?", (ended_ns, self._run))
 
     def write(self, items: Sequence[Item]) -> None:
-        """Write observations, checkpoints and other items in order, in one transaction. Begin or resume a run first."""
+        """Write observations, checkpoints and other items in order, in one transaction. Requires an active run."""
         recorded: list[RecordedObservation] = []
         run = self._run
         try:
@@ -207,7 +208,7 @@ class Writer:
                             assert_never(item)
                 self._write_observations(recorded)
         except BaseException:
-            # The rows were rolled back, so read the numbers again.
+            # The transaction was rolled back, so reload the counters.
             self._run = run
             self._load()
             raise
@@ -266,7 +267,7 @@ class Writer:
             self._replace(number, later_seq, event)
 
     def _chunk_for(self, seq: int, first_event: int) -> ChunkBuilder:
-        """Return the chunk for the next observation. The numbers within a chunk have no holes."""
+        """Return the chunk for the next observation, starting a new one if needed to keep its numbering contiguous."""
         chunk = self._chunk
         if chunk is None or chunk.is_full or (chunk.next_seq, chunk.next_event) != (seq, first_event):
             chunk = ChunkBuilder(seq, first_event)
@@ -289,7 +290,7 @@ class Writer:
             self._connection.execute("DELETE FROM event WHERE id = ?", (number,))
             insert_events(self._connection, [event_columns(number, seq or found[0], event)])
 
-    # Everything else
+    # Metadata, checkpoints, runs and gaps
 
     def _write_meta(self, about: Mapping[str, str]) -> None:
         self._connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", list(about.items()))
@@ -307,11 +308,11 @@ class Writer:
         execute("UPDATE run SET ended_ns = ? WHERE id = ?", (new.ended_ns, self._run))
         self._write_meta(new.about)
         self._chunk = None
-        # Leave out one number, for the checkpoint at which the run begins.
+        # Reserve one sequence number for the run's initial checkpoint.
         self.last_seq += 1
         if new.history_since_ns is not None:
             self._leave_gap(new.history_since_ns, new.started_ns)
-            self.last_seq = max(self.last_seq, new.started_ns // 1_000)  # leaves room for what is fetched later
+            self.last_seq = max(self.last_seq, new.started_ns // 1_000)  # reserve numbers for backfilled data
         self._run_first_seq = self.last_seq + 1
         self.last_event = new.first_event - 1
         self._insert_run(new.started_ns, self._run_first_seq, new.first_event, program, fold)
@@ -321,12 +322,12 @@ class Writer:
         self._run = self._connection.execute(insert, (started_ns, first_seq, first_event, program, fold)).lastrowid or 0
 
     def _leave_gap(self, since_ns: int, until_ns: int) -> None:
-        """Leave a gap after the last data from the cluster. It will be filled."""
+        """Record a gap after the last data received from the cluster, to be backfilled later."""
         execute = self._connection.execute
         while (run := execute("SELECT id, first_seq FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()) is not None:
             if self._has_answers(run[1]):
                 break
-            # This program only tried to connect.
+            # This run contains only connection attempts.
             delete_chunks(self._connection, run[1], self.last_seq)
             execute("DELETE FROM checkpoint WHERE run = ?", run[:1])
             execute("DELETE FROM run WHERE id = ?", run[:1])
@@ -334,12 +335,12 @@ class Writer:
         execute("DELETE FROM gap WHERE since_ns >= ?", last)
         execute("UPDATE run SET ended_ns = min(ended_ns, ?) WHERE first_seq = (SELECT max(first_seq) FROM run)", last)
         since_ns = max(since_ns, last[0] + 1)
-        # What the gateway received at `until_ns` is part of its checkpoint.
+        # Data that the gateway received at `until_ns` is already included in its checkpoint.
         self._write_gap(RecordingGap(since_ns, until_ns + 1, NOT_FETCHED, 0))
 
     def _has_answers(self, first_seq: int) -> bool:
-        """Return whether any member of the cluster answered from this observation on."""
-        select = f"SELECT observations, {HEADER_COLUMNS} FROM chunk WHERE first_seq >= ?"  # noqa: S608 - our own names
+        """Return whether any cluster member responded at or after sequence number `first_seq`."""
+        select = f"SELECT observations, {HEADER_COLUMNS} FROM chunk WHERE first_seq >= ?"  # noqa: S608 - trusted SQL
         return any(
             line.kind in {Kind.FRAME, Kind.REST}
             for packed, *header in self._connection.execute(select, (first_seq,))
@@ -361,7 +362,7 @@ class Writer:
 
 
 def delete_chunks(connection: sqlite3.Connection, first_seq: int, last_seq: int) -> None:
-    """Delete the chunks that begin in [first_seq, last_seq] with their events, in the current transaction."""
+    """Delete the chunks that start in [first_seq, last_seq] and their events, in the current transaction."""
     events = connection.execute(
         "SELECT min(first_event), max(end_event) FROM chunk WHERE first_seq BETWEEN ? AND ?", (first_seq, last_seq)
     ).fetchone()

@@ -1,4 +1,4 @@
-"""The thread that writes a journal, and the queue from which it reads.
+"""The journal's background writer thread and its bounded queue.
 
 The thread owns the connection: it opens the file, writes batches, deletes old data, and retries after any error.
 """
@@ -39,22 +39,22 @@ from helios_protocol.timestamps import EpochNs
 
 MAX_BYTES: Final = 64 * 1024 * 1024
 ITEM_BYTES: Final = 400
-"""An observation without its text takes about this much memory, and so does each of its events."""
+"""Estimated memory use of one observation (excluding its text) or one event."""
 
 BATCH_INTERVAL_S: Final = 0.1
-"""The first observation of a batch waits this long for others. It is on the disk within a quarter of a second."""
+"""Time to wait for more observations before writing a batch. Data reaches the disk within a quarter of a second."""
 BATCH_ITEMS: Final = 8_192
 RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
 RETENTION_INTERVAL_S: Final = 10.0
 _RETENTION_CPU_S: Final = 0.01
-"""Retention can use this much CPU time per interval.
+"""CPU time budget for retention per interval.
 
-It reads every checkpoint, so a long journal is checked less often, but at least once in `_MAX_INTERVALS`.
+Retention scans every checkpoint, so a long journal is checked less often, but at least every `_MAX_INTERVALS`.
 """
 _MAX_INTERVALS: Final = 6
 _MAX_ATTEMPTS: Final = 2
-"""A batch is tried this often if writing it raises an unexpected error."""
+"""Maximum number of attempts to write a batch that raises an unexpected error."""
 _INTERNAL_ERROR: Final = "internal error"
 
 _log = logging.getLogger(__name__)
@@ -70,7 +70,7 @@ class _Batch(NamedTuple):
 
 def _queued_bytes(recorded: RecordedObservation) -> int:
     event_bytes = sum([ITEM_BYTES + metrics_bytes(event.body) for event in recorded.events])
-    # The largest message must still fit.
+    # Cap the estimate so that even the largest message fits in the queue.
     return ITEM_BYTES + len(recorded.observation.text) + min(event_bytes, MAX_BYTES // 2)
 
 
@@ -79,7 +79,7 @@ def _observations_in(items: Sequence[Item]) -> list[Observation]:
 
 
 class WriteQueue:
-    """Passes items from the event loop to the thread that writes a journal.
+    """Memory-bounded queue that passes items from the event loop to the writer thread.
 
     The loop calls `put…` and `close_gap`. The thread calls `wait`, `pop` and `mark_written`.
 
@@ -88,17 +88,17 @@ class WriteQueue:
             `RecordingGap` precedes the next observation that fits.
 
     Attributes:
-        written: How many observations were written.
+        written: The number of observations written.
         put_bytes: A running total of the estimated bytes that were queued, including those written since.
     """
 
     def __init__(self, max_bytes: int = MAX_BYTES) -> None:
         self.reason = ""
-        """Why the queue may be full: the reason of the next `RecordingGap`."""
+        """The likely cause if the queue overflows. Used as the reason for the next `RecordingGap`."""
         self.lost = 0
-        """How many observations were dropped."""
+        """The number of dropped observations."""
         self.waiting_since = 0.0
-        """Since when there is something to write, by the monotonic clock."""
+        """The monotonic time since which items have been pending."""
 
         self._max_bytes = max_bytes
         self._batches: deque[_Batch] = deque()
@@ -119,7 +119,7 @@ class WriteQueue:
 
     @property
     def waiting(self) -> int:
-        """How many observations are not written yet."""
+        """The number of observations waiting to be written."""
         return self._put_count - self.written
 
     @property
@@ -143,7 +143,7 @@ class WriteQueue:
         self._put_count += len(recorded)
         self._batches.append(_Batch(recorded, len(recorded), size))
 
-        # A tick without events says only that time goes by, so it can wait for the next message, or for `IDLE_S`.
+        # A tick without events only marks the passage of time, so it can wait for the next message or `IDLE_S`.
         if len(recorded) > 1 or recorded[0].events or recorded[0].observation.kind is not Kind.TICK:
             self.wake()
 
@@ -155,16 +155,16 @@ class WriteQueue:
 
     def put_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
         """Queue a new run with its first checkpoint. They do not count towards the queue's `max_bytes`."""
-        self.close_gap()  # the gap ends by the old clock
+        self.close_gap()  # the gap's end time must use the old clock
         self._batches.append(_Batch((run, checkpoint)))
 
     def put_edit(self, item: PutNote | RemoveNote | UpdateMetadata) -> None:
-        """Queue a change of a note or of the table `meta`. It does not count towards the queue's `max_bytes`."""
+        """Queue a note or metadata change. It does not count towards the queue's `max_bytes`."""
         self._batches.append(_Batch((item,)))
         self.wake()
 
     def close_gap(self) -> None:
-        """If observations are being dropped, queue their `RecordingGap` now, without waiting for one that fits."""
+        """Queue the `RecordingGap` for any dropped observations now, without waiting for the queue to drain."""
         self._end_gap(self._dropping_until_ns)
 
     def wait(self, timeout_s: float) -> bool:
@@ -196,7 +196,7 @@ class WriteQueue:
         return items
 
     def mark_written(self) -> None:
-        """Release the queue's room for all items that `pop` has returned. Call it once they are on the disk."""
+        """Release the capacity held by all items that `pop` has returned. Call this once they have been written."""
         self.written = self._popped_count
         self._written_bytes = self._popped_bytes
 
@@ -236,17 +236,17 @@ class OpenResult(Enum):
 
 @dataclass(frozen=True)
 class RecordingStatus:
-    """What is on the disk after the last batch.
+    """The journal's write status as of the last batch.
 
     Attributes:
-        is_recording: Whether the file is open, and the last write worked.
-        problem: Why nothing can be written now, as a clause like “disk full”; "" if there is no problem.
-        set_aside: The new path of a file that could not be continued, if there was one.
-        last_event: Events up to this number are on the disk.
-        until_ns: When the last written observation was received; None before the first.
+        is_recording: Whether the file is open and the last write succeeded.
+        problem: The reason why writes are failing, such as "disk full", or "" if they are not.
+        set_aside: The new path of an unusable journal that was renamed, if any.
+        last_event: The highest event number written.
+        until_ns: Arrival time of the last written observation, or None before the first write.
         size_bytes: The size of the file and its write-ahead log.
-        started_ns: When the current run began.
-        had_earlier_format: The `set_aside` file has an earlier format. Otherwise it is damaged.
+        started_ns: Start time of the current run.
+        had_earlier_format: Whether the `set_aside` file was renamed because of an old format rather than damage.
     """
 
     is_recording: bool = False
@@ -261,12 +261,12 @@ class RecordingStatus:
 
 @dataclass(frozen=True)
 class RunInfo:
-    """What a journal stores about one run of an appender.
+    """Metadata that a journal stores for a run.
 
     Attributes:
-        program: The version of this program.
-        fold: `FOLD_VERSION`, the version of the logic that derives the state and the events from observations.
-        about: Facts for `meta`: `cluster` (its name), `environment`, `sources` (addresses, one per line).
+        program: The application version.
+        fold: `FOLD_VERSION`, the version of the reducer that derives the state and the events from observations.
+        about: Entries for the `meta` table: `cluster` (its name), `environment`, `sources` (addresses, one per line).
     """
 
     started_ns: EpochNs
@@ -276,19 +276,19 @@ class RunInfo:
 
 
 class WriterThread:
-    """Writes one journal. `run` is the thread's function; another thread calls `stop`.
+    """Background writer for one journal. Use `run` as the thread's target, and call `stop` from another thread.
 
     Args:
         path: The journal.
-        run: What the journal stores about this run.
+        run: Metadata to store for this run.
         queue: Supplies the items to write.
         retention: Deletes old data between batches.
         connect: Opens the file, at the start and after each error.
 
     Attributes:
-        status: What is on the disk. It is a new object after each change.
-        needs_checkpoint: Whether later observations cannot be understood without a new checkpoint.
-        interval_s: How long the first observation of a batch waits for others.
+        status: The current write status. Replaced with a new object on each change.
+        needs_checkpoint: Whether a new checkpoint is required to replay later observations.
+        interval_s: Time to wait for more observations before writing a batch.
     """
 
     def __init__(
@@ -301,11 +301,11 @@ class WriterThread:
     ) -> None:
         self.status = RecordingStatus()
         self.first_event = run.started_ns // 1_000
-        """The number for the first event of this run: by the clock, but larger than each number in the journal."""
+        """The run's first event number. Derived from the clock, but always greater than any number in the journal."""
         self.needs_checkpoint = False
         self.interval_s = BATCH_INTERVAL_S
         self.lost = 0
-        """How many observations were given up after an unexpected error."""
+        """The number of observations discarded after unexpected errors."""
 
         self._path = path
         self._run = run
@@ -354,7 +354,7 @@ class WriterThread:
             self._lock.release()
 
     def stop(self) -> None:
-        """Ask the thread to write everything that waits and then end. This call does not wait."""
+        """Ask the thread to flush pending items and exit. Does not block."""
         self._is_ending.set()
         self._queue.wake()
 
@@ -366,14 +366,17 @@ class WriterThread:
                 return OpenResult.BUSY
             self._open()
             self._update_status()
-        except Exception as error:  # noqa: BLE001 - logged, and recording starts again
+        except Exception as error:  # noqa: BLE001 - logged and retried
             self._fail(error)
         finally:
             self._is_opened = True
         return OpenResult.FAILED if self.status.problem else OpenResult.RECORDING
 
     def _check_pages(self) -> None:
-        """Set a damaged journal aside before anything is added to it. That takes too long for the start to wait."""
+        """Check the journal for corruption before appending to it, and rename it if it is damaged.
+
+        This is separate from opening the file because it is too slow to block startup.
+        """
         try:
             if self._connection is not None:
                 check_pages(self._connection, self._is_ending.is_set)
@@ -383,7 +386,7 @@ class WriterThread:
                 self._started_ns = None
 
     def _open(self) -> None:
-        """Open the file, and begin or continue a run. A file that cannot be used is renamed, and replaced."""
+        """Open the file and start or resume a run. An unusable file is renamed and replaced with a new one."""
         if not self._lock.acquire():
             raise AlreadyRecordingError
         try:
@@ -398,7 +401,7 @@ class WriterThread:
     def _begin_run(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         if self._started_ns is None:
-            open_to_read(self._path).close()  # a reader checks more, and what it refuses could never be exported
+            open_to_read(self._path).close()  # readers are stricter, and a file they reject cannot be exported
         writer = Writer(connection)
         if not self._is_opened:
             self.first_event = max(self.first_event, writer.last_event + 1)
@@ -445,7 +448,7 @@ class WriterThread:
             self._unwritten = ()
             self._queue.mark_written()
             self._update_status(batch)
-        except Exception as error:  # noqa: BLE001 - logged, and recording starts again
+        except Exception as error:  # noqa: BLE001 - logged and retried
             self._fail(error)
             if not isinstance(error, FAILURES):
                 self._attempts += 1
@@ -455,7 +458,7 @@ class WriterThread:
         return True
 
     def _give_up_batch(self) -> None:
-        """Replace the observations of a batch that fails again and again with a gap, so that later ones are written."""
+        """Replace the observations in a repeatedly failing batch with a gap, so that later batches can be written."""
         times = [observation.received_ns for observation in _observations_in(self._unwritten)]
         if times:
             rest = [item for item in self._unwritten if not isinstance(item, RecordedObservation)]
@@ -471,7 +474,7 @@ class WriterThread:
                 self._retention.check_free_space(self._connection)
             if self._writer is not None and self._unwritten:
                 self._writer.write(self._unwritten)
-            # If the file was deleted meanwhile, what was written to it is lost.
+            # If the file was deleted in the meantime, the data just written is lost.
             if self._inode is not None and inode_of(self._path) == self._inode:
                 return
             self._disconnect()
@@ -487,7 +490,7 @@ class WriterThread:
                 self._writer.end_run(time.time_ns())
 
     def _write_notes(self) -> None:
-        """Write the notes even if there is too little disk space for everything else: they are small."""
+        """Write only the pending notes, which are small enough to save even when disk space is low."""
         items = (*self._unwritten, *self._queue.pop(sys.maxsize))
         notes = [item for item in items if isinstance(item, PutNote | RemoveNote)]
         if notes:
@@ -502,7 +505,7 @@ class WriterThread:
         return self._writer is not None and time.monotonic() >= self._retain_at
 
     def _delete_old_data(self) -> None:
-        """Take one step of retention, if it is due."""
+        """Run one retention step if it is due."""
         if self._connection is None or not self._is_retention_due():
             return
 
@@ -515,7 +518,7 @@ class WriterThread:
                 cpu_s = time.thread_time() - begun_s
                 skipped_intervals = min(cpu_s // _RETENTION_CPU_S, _MAX_INTERVALS - 1)
                 self._retain_at += skipped_intervals * RETENTION_INTERVAL_S
-        except Exception as error:  # noqa: BLE001 - logged, and recording starts again
+        except Exception as error:  # noqa: BLE001 - logged and retried
             self._fail(error)
 
     # Errors and status
