@@ -1,6 +1,6 @@
-"""The recording that comes with the program: a real etcd whose leader has a slow disk.
+"""The bundled example recording, captured from a real etcd cluster whose leader has a slow disk.
 
-Only its observations are kept, so it shows what the present rules say about them.
+Only the observations are bundled, so its events and incidents always reflect the current rules.
 """
 
 import lzma

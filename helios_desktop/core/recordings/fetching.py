@@ -1,8 +1,7 @@
-"""Fetches what a gateway has recorded of a cluster, hour by hour, newest first.
+"""Backfill a journal with history downloaded from a gateway, one hour at a time, newest first.
 
-`fetch_history` completes a journal: when a gateway passes on its observations, the journal has a gap up to its
-checkpoint (`NewRun`). Each part is inserted at the end of this gap. What is left of it is fetched after the next
-connect.
+When a gateway starts relaying its observations, the journal has a gap up to the gateway's checkpoint (see `NewRun`).
+`fetch_history` inserts each downloaded part at the end of that gap. Any remainder is fetched after the next reconnect.
 """
 
 import asyncio
@@ -29,7 +28,7 @@ from helios_protocol.timestamps import EpochNs
 
 _ATTEMPTS: Final = 5
 _MAX_WAIT_S: Final = 600.0
-"""A part is requested again for at most this long if the gateway asks for that."""
+"""Maximum total time to keep retrying a download when the gateway asks the client to retry later."""
 _log = logging.getLogger(__name__)
 
 
@@ -39,11 +38,11 @@ async def fetch_history(journal: Path, download: Download, inserted: Callable[[]
     Args:
         journal: The journal that this process is recording.
         download: Downloads one time range from the gateway.
-        inserted: Is called after each inserted part, and after each closed gap.
+        inserted: Called whenever a part is inserted or a gap is closed.
 
     Raises:
         CallError: A download failed.
-        RecordingError: A part cannot be read, or the journal has no room for it.
+        RecordingError: A part cannot be read, or cannot be inserted into the journal.
         sqlite3.Error: The journal cannot be written.
         OSError: A file cannot be written.
     """
@@ -72,7 +71,7 @@ def _close_gap(journal: Path, gap: RecordingGap) -> None:
 
 
 def split_hours(since_ns: EpochNs, until_ns: EpochNs) -> Iterator[RangeNs]:
-    """Split [since_ns, until_ns) at full hours, and yield each (start, end), newest first."""
+    """Split [since_ns, until_ns) at hour boundaries, and yield each (start, end), newest first."""
     end_ns = until_ns
     while end_ns > since_ns:
         start_ns = max(since_ns, (end_ns - 1) // MAX_RECORDING_NS * MAX_RECORDING_NS)
@@ -81,11 +80,11 @@ def split_hours(since_ns: EpochNs, until_ns: EpochNs) -> Iterator[RangeNs]:
 
 
 async def download_part(download: Download, start_ns: EpochNs, end_ns: EpochNs, path: Path) -> bool:
-    """Download one part of a gateway's recording, and retry after temporary failures.
+    """Download one part of a gateway's recording, retrying after temporary failures.
 
     Args:
-        download: Makes one attempt.
-        start_ns: The start, as from `split_hours`.
+        download: Performs a single download attempt.
+        start_ns: The start of the range, as yielded by `split_hours`.
         end_ns: The exclusive end, at most `MAX_RECORDING_NS` later.
         path: The file to write. After an error, the caller must delete it.
 
@@ -93,7 +92,7 @@ async def download_part(download: Download, start_ns: EpochNs, end_ns: EpochNs, 
         False if nothing was recorded in that range.
 
     Raises:
-        CallError: The failure is permanent, or the retries are used up.
+        CallError: The failure is permanent, or the retries are exhausted.
         OSError: The file cannot be written.
     """
     loop = asyncio.get_running_loop()

@@ -1,4 +1,4 @@
-"""Opens a recording for replay, or a copy with new events if its own cannot be used."""
+"""Load a recording for replay, reprocessing a copy if necessary."""
 
 import sqlite3
 from collections.abc import Awaitable, Callable
@@ -25,10 +25,10 @@ from helios_desktop.core.system.threads import Progress, is_cancelled, run_with_
 from helios_protocol.timestamps import EpochNs
 
 _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
-"""A larger recording is not checked for damage before it is shown, because that takes too long."""
+"""Maximum size of a recording that gets an integrity check on opening. Checking larger files takes too long."""
 
 _MAX_ADDRESSES: Final = 1_000
-"""No cluster has this many addresses. A manipulated recording can contain millions."""
+"""Maximum number of addresses to parse. No real cluster has this many, but a malicious file may list millions."""
 
 _EARLIER: Final = "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze judges them again."
 _LATER: Final = "Recorded by a later version: update Helios Desktop to see all that it found."
@@ -42,8 +42,8 @@ class _Readable:
     Attributes:
         path: The file.
         manifest: The file's manifest.
-        warning: What is missing, "" if nothing is.
-        remark: What is worth knowing, but no fault.
+        warning: A warning about missing data, or "".
+        remark: An informational notice, or "".
     """
 
     path: Path
@@ -53,12 +53,12 @@ class _Readable:
 
 
 RunJob = Callable[[Callable[[Progress], _Readable]], Awaitable[_Readable]]
-"""Runs the slow part of opening in a thread, and can show its progress."""
+"""Callback that runs the slow part of loading in a thread, optionally showing its progress."""
 _SILENTLY: Final[RunJob] = partial(run_with_progress, progress=lambda _done: None)
 
 
 class RecordingLoader:
-    """Opens recordings for replay, and never changes them.
+    """Read-only loader for recordings.
 
     If a recording is damaged, or `open` is called with `reanalyzes`, a copy is rebuilt from the recording's
     observations and opened instead.
@@ -74,12 +74,12 @@ class RecordingLoader:
     async def open(
         self, path: Path, now_ns: EpochNs, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
     ) -> tuple[Replay, str]:
-        """Open a recording as a `Replay`, which stands at its end.
+        """Open a recording as a `Replay` positioned at its end.
 
         Args:
             path: The recording or journal.
             now_ns: The current time, for the manifest of a copy.
-            reanalyzes: Derive all events again with this version's rules, in a copy.
+            reanalyzes: Whether to reanalyze a copy of the recording with the current rules.
             run: Runs the slow part in a thread. The default shows no progress.
 
         Returns:
@@ -96,7 +96,7 @@ class RecordingLoader:
             try:
                 return find(path, now_ns, progress)
             except (RecordingError, sqlite3.OperationalError):
-                if is_cancelled.get()():  # that interrupts SQLite, which looks like a failure
+                if is_cancelled.get()():  # cancellation interrupts SQLite, which looks like a failure
                     raise CancelledError from None
                 raise
 
@@ -135,7 +135,7 @@ class RecordingLoader:
 
 
 def version_remark(reader: JournalReader) -> str:
-    """Return a notice for the user if any part was recorded with another `FOLD_VERSION`; otherwise ""."""
+    """Return a user-facing notice if any run was recorded with a different `FOLD_VERSION`, or "" otherwise."""
     others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
     if not others:
         return ""
@@ -145,12 +145,12 @@ def version_remark(reader: JournalReader) -> str:
 
 
 def _is_intact(reader: JournalReader) -> bool:
-    """Return whether SQLite finds no damage."""
+    """Return whether the file passes SQLite's quick integrity check. Very large files are assumed to be intact."""
     return reader.path.stat().st_size > _MAX_CHECKED_BYTES or not reader.find_damage(1, is_quick=True)
 
 
 def config_of_recording(manifest: Manifest, path: Path) -> ClusterConfig:
-    """Return the cluster of a recording, without credentials. If it has no name, the stem of `path` is used."""
+    """Build a `ClusterConfig` without credentials from a manifest. The name defaults to the stem of `path`."""
     addresses: list[Address] = []
     for source in manifest.sources[:_MAX_ADDRESSES]:
         with suppress(AddressError):

@@ -1,4 +1,4 @@
-"""Records the observations of a projection, with regular checkpoints of its state."""
+"""Write a projection's observations to the journal, with periodic state checkpoints."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -13,7 +13,10 @@ from helios_protocol.timestamps import EpochNs
 
 _LONG_INCIDENT_SPANS: Final = 5
 _LONG_INCIDENT_COST: Final = 4
-"""A long incident, such as a night of elections, is much slower to replay. More checkpoints keep seeks fast."""
+"""Replay cost of an observation during a long incident, such as a night of repeated elections.
+
+Long incidents are much slower to replay, so more frequent checkpoints keep seeking fast.
+"""
 
 
 def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
@@ -21,7 +24,7 @@ def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
 
     Args:
         projection: The projection, which is not changed.
-        known: `versions(projection.series)` from the previous checkpoint; `{}` to include all samples.
+        known: `versions(projection.series)` from the previous checkpoint, or `{}` to include all samples.
     """
     samples = new_samples(projection.series, known)
     return Checkpoint(
@@ -34,7 +37,7 @@ def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
 
 
 class ProjectionWriter:
-    """Writes a projection's observations and regular checkpoints to a journal.
+    """Journal writer for a projection's observations and periodic checkpoints.
 
     Args:
         appender: The open journal, which the caller closes.
@@ -46,10 +49,10 @@ class ProjectionWriter:
         self._projection = projection
         self._recorded: Versions = {}
         self.checkpoint_ns = projection.state.now_ns
-        """The samples before this time are in a checkpoint."""
+        """Time of the last checkpoint. All earlier samples have been checkpointed."""
 
     def record(self, observations: Sequence[RecordedObservation]) -> None:
-        """Queue the observations that the projection has just applied for writing, and a checkpoint if one is due."""
+        """Queue the observations that were just applied to the projection, plus a checkpoint if one is due."""
         incidents = self._projection.state.open_incidents
         has_long_incident = any(len(incident.spans) >= _LONG_INCIDENT_SPANS for incident in incidents)
         self.appender.record(*observations, replay_cost=_LONG_INCIDENT_COST if has_long_incident else 1)
@@ -69,13 +72,13 @@ class ProjectionWriter:
         history_since_ns: EpochNs | None,
         about: Mapping[str, str],
     ) -> None:
-        """Begin a new run with another state, because the clock was set or a gateway has sent its own state.
+        """Start a new run with a different state, after a clock change or after a gateway has sent its own state.
 
         Args:
             projection: The projection to record from now on.
-            ended_ns: When the previous run ended, by that run's clock.
-            history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
-            about: Entries for the journal's table `meta`, such as "cluster".
+            ended_ns: The end time of the previous run, according to that run's clock.
+            history_since_ns: The start of the history to backfill from a gateway, or None for no backfill.
+            about: Entries for the journal's `meta` table, such as "cluster".
         """
         self._projection = projection
         checkpoint = checkpoint_of(projection, {})

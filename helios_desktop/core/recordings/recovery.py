@@ -1,6 +1,6 @@
-"""Crash recovery: adds the final checkpoint that a killed process did not write.
+"""Crash recovery: add the final checkpoint that a killed process did not write.
 
-Without it, every reader of that run's end would replay the observations since the last checkpoint, at every start.
+Without it, reading the end of that run would require a replay from the last checkpoint on every startup.
 """
 
 import logging

@@ -1,6 +1,7 @@
-"""Derives the events of a recording again and writes them into a new file.
+"""Regenerate a recording's events by replaying its observations into a new file.
 
-A slice that begins in the middle of a run needs the state before it: from a checkpoint, or by folding the earlier part.
+A slice that starts mid-run needs the preceding state, which is restored from a checkpoint or by replaying the earlier
+observations.
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -33,19 +34,19 @@ from helios_desktop.core.recordings.seek import ReplayStep, replay_steps, restor
 from helios_desktop.core.system.version import program_version
 
 _BATCH: Final = 1_000
-"""`OnProgress` is called once per this many observations."""
+"""Number of observations between `OnProgress` calls."""
 OnProgress = Callable[[int], None]
-"""Takes the number of observations that are done since its last call. It may raise to cancel."""
+"""Progress callback that receives the number of observations processed since the last call. May raise to cancel."""
 
 
 @dataclass(frozen=True)
 class SliceStart:
-    """The starting point for folding a slice of a run.
+    """The starting point for replaying a slice of a run.
 
     Attributes:
         state: The state before the slice's first observation.
         next_event: The number of the slice's first event.
-        samples: The encoded samples of the graphs since the last checkpoint.
+        samples: The encoded graph samples since the last checkpoint.
     """
 
     state: ClusterState
@@ -61,12 +62,12 @@ class SliceStart:
 
 
 def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress) -> SliceStart:
-    """Return the state before a slice, by folding from the last checkpoint or the start of the run.
+    """Return the state before a slice by replaying from the last checkpoint or the start of the run.
 
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Is called with 0 regularly, so that it can raise to cancel.
+        on_progress: Called periodically with 0, so that it can raise to cancel.
     """
     run = time_slice.run
     before = time_slice.first_seq - 1
@@ -89,16 +90,16 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPro
 def start_checkpoints(
     reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress
 ) -> tuple[CheckpointRow, ...]:
-    """Return the checkpoints that a copy of a slice needs if it begins in the middle of a run.
+    """Return the checkpoints needed to copy a slice that starts mid-run.
 
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Is called with 0 regularly, so that it can raise to cancel.
+        on_progress: Called periodically with 0, so that it can raise to cancel.
 
     Returns:
-        The checkpoint just before the slice. If that had to be computed, the slice's first own checkpoint follows, if
-        any, with only the samples since the start of the slice.
+        The checkpoint just before the slice. If it had to be computed, it is followed by the first checkpoint inside
+        the slice (if any), trimmed to the samples since the start of the slice.
     """
     run = time_slice.run
     previous_seq = time_slice.first_seq - 1
@@ -129,9 +130,10 @@ def start_checkpoints(
 
 
 def _continue_series(projection: ClusterProjection, earlier: bytes, following: CheckpointRow | None) -> Versions:
-    """Prepare to take the samples between two checkpoints again, and return the versions of those taken before.
+    """Prepare the projection to recompute the samples between two checkpoints, and return its series versions.
 
-    No observation says which values still hold, or which metrics the user had chosen. The checkpoints do.
+    Carried-over values and the user's metric selection come from the checkpoints, because observations do not record
+    them.
     """
     with suppress(SamplesError):
         projection.series = restore_series([earlier] if earlier else ())
@@ -148,12 +150,14 @@ def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], on_prog
 
 
 class RunWriter:
-    """Folds and writes one run. If the run began earlier, call `add_checkpoint` first. Then call `add` and `finish`.
+    """Writer that applies one run's observations to a projection and stores the results.
+
+    Call `add` and then `finish`. When starting mid-run, call `add_checkpoint` first.
 
     Args:
-        writer: The target file. The caller calls its `begin_run` and `end_run`.
-        projection: The state to fold into, which is changed in place.
-        on_progress: Is called after each batch with the number of observations and checkpoints in it.
+        writer: The writer for the target file. The caller is responsible for `begin_run` and `end_run`.
+        projection: The projection to update in place.
+        on_progress: Called after each batch with the number of observations and checkpoints in it.
         states_every: The number of observations between two checkpoints.
     """
 
@@ -193,7 +197,7 @@ class RunWriter:
                 self._write()
 
     def finish(self) -> None:
-        """Write everything that waits, and a last checkpoint."""
+        """Write all pending items and a final checkpoint."""
         self.add_checkpoint()
         self._write()
 
@@ -205,7 +209,7 @@ class RunWriter:
 
 
 def write_run(writer: Writer, meta: Mapping[str, str], observations: Sequence[Observation]) -> ClusterProjection:
-    """Fold observations, write them as a complete run, and return the final projection.
+    """Replay observations, write them as a complete run, and return the final projection.
 
     Args:
         writer: The writer of a new recording.
@@ -227,13 +231,13 @@ def write_run(writer: Writer, meta: Mapping[str, str], observations: Sequence[Ob
 def reprocess_slices(
     writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], on_progress: OnProgress
 ) -> None:
-    """Write slices with events that are derived again, and copy all gaps and notes.
+    """Write the slices with regenerated events, and copy all gaps and notes.
 
     Args:
         writer: The target file.
         reader: The source recording.
         slices: The slices of the source to write, in order.
-        on_progress: Is called with the number of items written since its last call. It can raise to cancel.
+        on_progress: Called with the number of items written since its last call. May raise to cancel.
     """
     for time_slice in slices:
         for part in split_at_holes(reader, time_slice):

@@ -1,8 +1,9 @@
-"""Saves, trims, joins and rebuilds recordings. Each call can take a long time, so run it in a thread.
+"""Save, trim, concatenate and rebuild recordings.
 
-A new recording gets its name only when it is complete. After an error, nothing is left of it.
+These calls can be slow, so run them in a thread. New recordings are written atomically, and an error leaves no partial
+file behind.
 
-`rebuild` derives the events again, for `--reanalyze` and for a damaged recording.
+`rebuild` regenerates the events. It is used for `--reanalyze` and for damaged recordings.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -59,17 +60,17 @@ def save(
     """Save a time range as a new recording, and return its manifest. This blocks.
 
     Args:
-        source: A recording, or a journal that may be written meanwhile.
+        source: A recording, or a journal that may have a concurrent writer.
         target: The file to write. It appears only when it is complete.
         now_ns: The current time, for the manifest.
-        since_ns: The earliest time of receipt; None for no limit.
-        until_ns: The exclusive end; None for no limit.
-        progress: Is called with 0 to 1, in the calling thread, many times per second.
+        since_ns: The earliest arrival time to include, or None for no limit.
+        until_ns: The exclusive end of the range, or None for no limit.
+        progress: Called many times per second on the calling thread with the fraction completed (0 to 1).
 
     Raises:
         NothingRecordedError: The range has no data.
         RecordingError: A file cannot be read or written, or `target` is `source`. The message is for the user.
-        CancelledError: The job of this thread was cancelled.
+        CancelledError: The current job was cancelled.
     """
     within = TimeWindow(since_ns, until_ns)
     with ExitStack() as stack:
@@ -95,19 +96,19 @@ def concatenate(
         sources: Recordings of time ranges that do not overlap, in any order.
         target: The file to write. It appears only when it is complete.
         now_ns: The current time, for the manifest.
-        progress: Is called with 0 to 1, in the calling thread.
+        progress: Called on the calling thread with the fraction completed (0 to 1).
 
     Raises:
         NothingRecordedError: The sources have no data.
         RecordingError: A file cannot be read or written, or `target` is a source.
-        CancelledError: The job of this thread was cancelled.
+        CancelledError: The current job was cancelled.
     """
     with ExitStack() as stack:
         readers = [stack.enter_context(_reading(source, target)) for source in sources]
         slices = [(reader, time_slice) for reader in readers for time_slice in all_slices(reader)]
         if not slices:
             raise NothingRecordedError("Nothing to save: the fetched parts have no data.")
-        # If the clock was set, only the recorder's own numbers have the order.
+        # After a clock change, only the recorder's sequence numbers give the correct order.
         was_clock_set = any(time_slice.run.clock_change_ns is not None for _reader, time_slice in slices)
         slices.sort(key=lambda found: found[1].first_seq if was_clock_set else found[1].first_ns)
         work = Progress(_size([time_slice for _reader, time_slice in slices]), progress)
@@ -126,7 +127,7 @@ def concatenate(
 
 
 RunKey = tuple[int, str]
-"""What identifies a run, in whichever file it is: when it started, and the program."""
+"""A run's identity across files: its start time and application version."""
 
 
 def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | None) -> RunKey | None:
@@ -136,13 +137,13 @@ def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | N
         source: The downloaded part.
         journal: The journal that this process is recording.
         gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
-        newer: The result of the previous call for this gap; None for the first call.
+        newer: The result of the previous call for this gap, or None for the first call.
 
     Returns:
-        The oldest run inserted so far, to pass as `newer` with the next part; None if there is none.
+        The oldest run inserted so far, to pass as `newer` with the next part, or None if there is none.
 
     Raises:
-        RecordingError: `source` cannot be read, or the journal has no room for it.
+        RecordingError: `source` cannot be read, or cannot be inserted into the journal.
         sqlite3.Error: The journal cannot be written.
         OSError: The journal cannot be accessed.
     """
@@ -159,7 +160,7 @@ def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | N
 
 @contextmanager
 def _reading(source: Path, target: Path) -> Iterator[JournalReader]:
-    """Read a file as it is now, even if it is written meanwhile."""
+    """Yield a reader on a consistent snapshot of `source`, after checking that it is not `target`."""
     with opened(source) as reader:
         if target.exists() and target.samefile(source):
             raise RecordingError(f"{target} is the source recording. Choose another file name.")
@@ -186,7 +187,7 @@ def _finished(new: NewFile, now_ns: EpochNs, work: Progress) -> Manifest:
 
 
 def _size(slices: Sequence[TimeSlice]) -> int:
-    """Return the approximate number of steps."""
+    """Return the approximate number of progress steps needed to process the slices."""
     return sum(time_slice.observations for time_slice in slices)
 
 
@@ -207,12 +208,12 @@ def _run_key(time_slice: TimeSlice) -> RunKey:
 
 
 def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnProgress) -> CopyPart:
-    """Prepare a slice for copying, with its original numbers and the checkpoints that it needs at its start.
+    """Prepare a slice for copying, keeping its numbering and adding any initial checkpoints that it needs.
 
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Is called with 0 while checkpoints are computed, so that it can raise to cancel.
+        on_progress: Called with 0 while checkpoints are computed, so that it can raise to cancel.
 
     Raises:
         RecordingError: The recording is damaged.
@@ -225,7 +226,7 @@ def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPr
 
 
 def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> CopyPart:
-    """Return the same part with the numbers that it gets after `earlier`, which is from `reader`."""
+    """Return `part` renumbered to follow `earlier`, which was read from `reader`."""
     time_slice = part.time_slice
     last = earlier.time_slice
     if _is_same_run(last, time_slice) and part.states and _is_adjacent(last, part):
@@ -238,7 +239,7 @@ def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> Co
             states=states,
         )
 
-    # A checkpoint at the start of a part has a number of its own, between the two parts.
+    # A part's initial checkpoint takes up a sequence number between the two parts.
     first_seq = time_slice.first_seq - 1 if part.states else time_slice.first_seq
     free_seq = last.last_seq + earlier.seq_shift + 1
     free_event = last.end_event + earlier.event_shift
@@ -246,17 +247,17 @@ def _place_after(reader: JournalReader, earlier: CopyPart, part: CopyPart) -> Co
 
 
 def _is_same_run(last: TimeSlice, time_slice: TimeSlice) -> bool:
-    """Return whether a fold can continue from one slice to the other."""
+    """Return whether two slices have the same run and reducer version, so that replay can continue across them."""
     return _run_key(last) == _run_key(time_slice) and last.run.fold == time_slice.run.fold
 
 
 def _is_adjacent(last: TimeSlice, part: CopyPart) -> bool:
-    """Return whether a part begins exactly where another ends, by the numbers of the same recorder."""
+    """Return whether `part` starts exactly where `last` ends. Both must use the same recorder's numbering."""
     return part.time_slice.first_seq == last.last_seq + 1 and part.first_event == last.end_event
 
 
 def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
-    """Return the time up to which the checkpoints of a part have samples, and the samples of the last one."""
+    """Return the timestamp and samples of a part's last checkpoint, or (0, b"") if it has none."""
     time_slice = part.time_slice
     last = reader.checkpoint(time_slice.last_seq)
     is_own = last is not None and last.run == time_slice.run.id and last.seq >= time_slice.first_seq - 1
@@ -265,7 +266,10 @@ def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
 
 
 def _join(reader: JournalReader, part: CopyPart, later: bytes) -> tuple[Sequence[CheckpointRow], bytes]:
-    """Distribute the first samples of the run that continues a part: each one belongs to the checkpoint after it."""
+    """Split `later`, the initial samples of the following run, between the part's checkpoints and that run.
+
+    Each sample belongs to the first checkpoint after it.
+    """
     states = part.states
     rest = split_samples(later, *_last_samples(reader, part))[1]
     if states:
@@ -275,16 +279,16 @@ def _join(reader: JournalReader, part: CopyPart, later: bytes) -> tuple[Sequence
 
 
 def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known: bytes) -> Sequence[CheckpointRow]:
-    """Return the checkpoints, the first without the samples that an earlier checkpoint has."""
+    """Return the checkpoints, removing from the first any samples that an earlier checkpoint already contains."""
     try:
         first = replace(states[0], samples=split_samples(states[0].samples, until_ns, known)[1])
     except SamplesError:
-        first = states[0]  # of a later program; a reader leaves the graphs empty
+        first = states[0]  # newer format; readers leave the graphs empty
     return (first, *states[1:])
 
 
 def reanalyze(source: Path, target: Path, now_ns: EpochNs, progress: Callable[[float], None]) -> Manifest:
-    """Like `rebuild`, but raise `RecordingError` instead of dropping the incidents that were imported from logs."""
+    """Call `rebuild`, but raise `RecordingError` if that would drop incidents that were imported from logs."""
     with open_reader(source) as reader, reading(source):
         has_logs = any(observation.kind is Kind.LOG for _seq, observation in reader.observations())
     if has_logs:
@@ -296,17 +300,17 @@ def reanalyze(source: Path, target: Path, now_ns: EpochNs, progress: Callable[[f
 def rebuild(
     source: Path, target: Path, now_ns: EpochNs, progress: Callable[[float], None] = lambda _done: None
 ) -> Manifest:
-    """Make a new recording by deriving all events again, and return its manifest. This blocks.
+    """Create a new recording with all events regenerated, and return its manifest. This blocks.
 
     Args:
         source: The recording whose observations, gaps and notes are used.
         target: The file to write. It appears only when it is complete.
         now_ns: The current time, for the manifest.
-        progress: Is called with 0 to 1, in the calling thread.
+        progress: Called on the calling thread with the fraction completed (0 to 1).
 
     Raises:
         RecordingError: A file or an observation cannot be read or written, or `target` is `source`.
-        CancelledError: The job of this thread was cancelled.
+        CancelledError: The current job was cancelled.
     """
     if target.exists() and target.samefile(source):
         raise RecordingError(f"{target} is the source recording. Choose another file name.")
@@ -322,7 +326,7 @@ def rebuild(
 
 
 def _detach_notes(new: NewFile) -> None:
-    """Keep a note only at its time if its event is missing now, or has another number."""
+    """Detach notes from events that no longer exist or were renumbered. The notes keep their timestamps."""
     with JournalReader(new.path) as reader:
         notes = reader.notes()
         rows = reader.rows(note.event for note in notes if note.event is not None)

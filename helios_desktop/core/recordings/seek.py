@@ -1,7 +1,7 @@
-"""Returns the state of a cluster at any time of a recording, and the events that are related to an event.
+"""Reconstruct the cluster state at any point in a recording, and look up related events.
 
-The state is that of the nearest checkpoint before that time, with the observations since then folded into it.
-In a run of another version, the events and incidents stay those that were recorded.
+Seeking restores the nearest preceding checkpoint and replays the observations since then. Runs recorded with a
+different reducer version keep their recorded events and incidents.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -38,16 +38,16 @@ from helios_desktop.core.model.observation import Observation
 from helios_protocol.timestamps import EpochNs
 
 _RECENT: Final = 10
-"""Roles, leader and writes depend on no more leaderships and outages than these."""
+"""Number of recent leaderships and outages needed to determine roles, the leader and write availability."""
 SAMPLED_CHECKPOINTS: Final = 200
-"""The graphs are restored from this many checkpoints: about five hours of three nodes, which fill a series."""
+"""Number of checkpoints to restore graphs from. Covers about five hours for three nodes, which fills a series."""
 
 
 class EmptyError(Exception):
     """The recording has no observations."""
 
 
-# The state at one time
+# Seeking
 
 
 @dataclass(frozen=True)
@@ -64,7 +64,7 @@ class ReplayPosition:
 
 
 class ReplayStep(Struct, frozen=True, gc=False):
-    """An observation, with the recorded events that replace those of the fold, if any."""
+    """An observation to replay, with the recorded events that override the reducer's output, if any."""
 
     observation: Observation
     events: StoredEvents
@@ -81,7 +81,7 @@ def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> 
 
     Returns:
         One step for each observation. Its events are None if the run has the current
-        `FOLD_VERSION`, since the fold then derives the same events.
+        `FOLD_VERSION`, since the reducer then derives the same events.
     """
     if run.fold != FOLD_VERSION:
         recorded = reader.observations_with_events(after, until)
@@ -90,14 +90,14 @@ def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> 
 
 
 def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> ReplayPosition:
-    """Return the position after an observation, with the state and the series.
+    """Reconstruct the projection, including its time series, as of the given observation.
 
-    This folds the observations since the last checkpoint.
+    Replays the observations since the last checkpoint.
 
     Args:
         reader: The open recording.
-        seq: The observation's number. A number before the first run stands for that run's first observation.
-        checkpoints: How many checkpoints the series are restored from; 0 for enough to fill them.
+        seq: The observation's sequence number. A number before the first run selects that run's first observation.
+        checkpoints: The number of checkpoints to restore the series from, or 0 for enough to fill them.
 
     Raises:
         EmptyError: The recording has no run.
@@ -123,7 +123,7 @@ def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> Replay
 
 
 def state_at(reader: JournalReader, run: RunRow, seq: int) -> ClusterState:
-    """Return the state after the observation `seq` of a run. Unlike `position_at`, this restores no series.
+    """Return a run's state after observation `seq`. Unlike `position_at`, this does not restore the series.
 
     Raises:
         sqlite3.Error: The file cannot be read.
@@ -133,12 +133,14 @@ def state_at(reader: JournalReader, run: RunRow, seq: int) -> ClusterState:
 
 
 def members_at(reader: JournalReader, seq: int, known: tuple[ClusterState, int] | None = None) -> ClusterState:
-    """Return `state_at` without incidents and old elections, which are most of the work in a bad night.
+    """Return the state after observation `seq`, omitting incidents and old elections for speed.
+
+    For an unstable cluster, these account for most of the time spent in `state_at`.
 
     Args:
         reader: The open recording.
-        seq: The observation's number.
-        known: An earlier result and its `seq`. The fold continues from there if that is closer than a checkpoint.
+        seq: The observation's sequence number.
+        known: An earlier result and its `seq`. Replay resumes from there if that is closer than a checkpoint.
 
     Raises:
         sqlite3.Error: The file cannot be read.
@@ -179,7 +181,7 @@ def all_roles(
     Args:
         reader: The open recording.
         run: The run that `end` belongs to.
-        first_ns: How far back to go. Earlier spans are not cut off.
+        first_ns: The time to extend the history back to. Earlier spans are not trimmed.
         end: The state at the end of the time range.
 
     Returns:
@@ -203,12 +205,12 @@ def all_roles(
 
 
 def run_ends(reader: JournalReader, runs: Iterable[RunRow]) -> Iterator[ClusterState]:
-    """Yield the last state of each of these runs that has observations."""
+    """Yield the final state of each run, skipping runs without observations."""
     return (state_at(reader, run, chunk.last_seq) for run in runs if (chunk := reader.last_chunk_of(run)))
 
 
 def state_before(reader: JournalReader) -> ClusterState:
-    """Return the state before the first observation. It is blank unless the recording is a part of another one."""
+    """Return the state before the first observation. It is blank unless the recording starts mid-run."""
     with reader.snapshot():
         chunk = reader.first_chunk()
         if chunk is None:
@@ -221,7 +223,7 @@ def state_at_time(reader: JournalReader, at_ns: EpochNs) -> ClusterState:
 
     Args:
         reader: The open recording.
-        at_ns: The time. A time before the recording stands for its start.
+        at_ns: The time to seek to. Times before the recording are clamped to its start.
 
     Raises:
         EmptyError: The recording has no observations.
@@ -231,7 +233,7 @@ def state_at_time(reader: JournalReader, at_ns: EpochNs) -> ClusterState:
     runs = reader.runs()
     if span_ns is None or not runs:
         raise EmptyError
-    # The first observation may have another number than 1, because retention deletes the oldest ones.
+    # The first sequence number is not necessarily 1, because retention deletes the oldest observations.
     seq = reader.seq_at(max(at_ns, span_ns[0]))
     return state_at(reader, run_of(runs, seq), seq)
 
@@ -240,8 +242,8 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
     """Return the run that contains an observation.
 
     Args:
-        runs: At least one run, oldest first, as from `JournalReader.runs`.
-        seq: The observation's number. A number before all runs selects the first run.
+        runs: At least one run, oldest first, as returned by `JournalReader.runs`.
+        seq: The observation's sequence number. A number before all runs selects the first run.
     """
     return next((run for run in reversed(runs) if run.first_seq <= seq), runs[0])
 
@@ -249,21 +251,21 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
 def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
     """Restore the last checkpoint of a run at or before an observation.
 
-    A checkpoint in an unknown format, or an inconsistent one, gives the last reports, but no past.
+    If the checkpoint is inconsistent or in an unknown format, only the latest reports are restored, without history.
 
     Args:
         reader: The open recording.
         run: The run that the checkpoint must belong to.
-        seq: The observation's number.
+        seq: The observation's sequence number.
 
     Returns:
-        The state and the checkpoint's row; None if there is no such checkpoint, or this version cannot read it.
+        The state and the checkpoint's row, or None if there is no such checkpoint or this version cannot read it.
     """
     row = reader.checkpoint(seq)
     if row is not None and row.run == run.id:
         with suppress(CheckpointError):
             return restore_checked(row.state, row.fold), row
-    return None  # the observations are still there
+    return None  # the caller can still replay the observations
 
 
 def _restore_series(reader: JournalReader, checkpoint: CheckpointRow, count: int) -> SeriesStore:
@@ -278,10 +280,10 @@ def _restore_series(reader: JournalReader, checkpoint: CheckpointRow, count: int
 
 
 def read_related_events(reader: JournalReader, number: int) -> tuple[RelatedEvent, ...] | None:
-    """Return the events most related to the event with this `number`, within `AROUND_NS` before and after it.
+    """Return the events most closely related to the given event, within `AROUND_NS` on either side.
 
     Returns:
-        The notable events that `most_related` selects; None if the event itself is not stored.
+        The notable events that `most_related` selects, or None if the event itself is not stored.
 
     Raises:
         sqlite3.Error: The file cannot be read.

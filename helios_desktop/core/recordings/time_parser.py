@@ -1,4 +1,4 @@
-"""Parses all times that users type: a date and time, a time of day, or a duration before the end of the recording."""
+"""Parse user-entered times: a date and time, a time of day, or a duration before the end of the recording."""
 
 import re
 from collections.abc import Iterator
@@ -22,12 +22,12 @@ _SHORTEST_DAY_NS: Final = 22 * 3600 * NS
 
 
 class TimeParseError(ValueError):
-    """The time is invalid. The message is a sentence for the user."""
+    """Raised when a time argument is invalid. The message is user-facing."""
 
 
 @dataclass(frozen=True)
 class TimeOfDay:
-    """A time on the 24-hour clock. `resolve` places it in a time zone, and on a day of the recording."""
+    """A 24-hour time of day. `resolve` assigns it a time zone and a date within the recording."""
 
     hour: int
     minute: int
@@ -43,7 +43,7 @@ class BeforeEnd:
 
 @dataclass(frozen=True)
 class DateAndTime:
-    """A whole second, and the nanoseconds after it, which a `datetime` cannot hold. It may have no zone yet."""
+    """A possibly naive `datetime` in whole seconds, plus a nanosecond fraction that `datetime` cannot represent."""
 
     second: datetime
     fraction_ns: int
@@ -53,7 +53,7 @@ Instant = EpochNs | DateAndTime | TimeOfDay | BeforeEnd
 
 
 def parse_span(text: str) -> int:
-    """Return a duration such as `90s`, `30m`, `1h30m` or `2d` in nanoseconds. A bare number means seconds.
+    """Parse a duration such as `90s`, `30m`, `1h30m` or `2d` into nanoseconds. A bare number means seconds.
 
     Raises:
         TimeParseError: The text is not a duration, or the duration is zero or too long.
@@ -67,7 +67,7 @@ def parse_span(text: str) -> int:
 
 
 def parse_instant(text: str) -> Instant:
-    """Parse a time that the user typed, for `resolve`.
+    """Parse a user-entered time into an `Instant` that can be passed to `resolve`.
 
     Returns:
         An `EpochNs` for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for `-30m`
@@ -96,18 +96,18 @@ def parse_instant(text: str) -> Instant:
 
 
 def resolve(instant: Instant, first_ns: EpochNs, last_ns: EpochNs, zone: tzinfo | None) -> EpochNs:
-    """Return the time that an instant stands for. The result can be outside the recording.
+    """Convert a parsed instant to an absolute timestamp, which may lie outside the recording.
 
     Args:
-        instant: From `parse_instant`. A time of day is placed on the day on which the recording contains it, or on the
-            recording's only day.
+        instant: The result of `parse_instant`. A time of day is placed on the day on which the recording contains it,
+            or on the recording's only day.
         first_ns: The start of the recording.
         last_ns: The end of the recording.
-        zone: The time zone for a time of day; None for this machine's.
+        zone: The time zone for a time of day, or None for local time.
 
     Raises:
         TimeParseError: The recording contains the time of day more than once, or spans several dates without containing
-            it. Or a date and time occurs twice in the zone.
+            it. Also raised if a date and time is ambiguous in the time zone.
     """
     match instant:
         case BeforeEnd(span_ns):
@@ -140,7 +140,7 @@ def _resolve_time_of_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tz
     if len(recorded) == 1:
         return recorded[0]
     if not recorded and times[-1] - times[0] < _SHORTEST_DAY_NS:
-        return times[0]  # the recording is of one day
+        return times[0]  # the recording covers a single day
     text = f"{clock.hour:02d}:{clock.minute:02d}:{clock.second:02d}"
     if not recorded:
         raise TimeParseError(
@@ -155,7 +155,7 @@ def _times_on_each_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tzin
     at = time(clock.hour, clock.minute, clock.second)
     day, last = (moment(at_ns, zone).date() for at_ns in (first_ns, last_ns))
     while day <= last:
-        # Without a zone, Python uses this machine's offset on that day, which differs in summer.
+        # Without a zone, Python uses the local UTC offset for that date, which accounts for daylight saving time.
         first, second = (int(datetime.combine(day, at.replace(fold=fold), zone).timestamp()) for fold in (0, 1))
         yield first * NS
         if second > first:
