@@ -1,1 +1,1 @@
-"""Watches live clusters: runs their sessions, feeds the fold and the journal, and tests connections."""
+"""Live cluster monitoring: run sessions, feed the reducer and the journal, and test connections."""

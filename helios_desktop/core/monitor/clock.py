@@ -1,4 +1,4 @@
-"""A steady clock, and what to do after the system's clock was corrected."""
+"""The monitor's monotonic clock, and timestamp adjustment after system clock changes."""
 
 import time
 from collections.abc import Callable, Mapping
@@ -15,10 +15,10 @@ from helios_system.compat import elapsed_ns
 
 
 def make_clock(wall_ns: Callable[[], EpochNs] = time.time_ns) -> Callable[[], EpochNs]:
-    """Return a function that returns the time.
+    """Return a monotonic clock function anchored to the current time of `wall_ns`.
 
-    It starts with the time of `wall_ns`, and continues while the machine sleeps. Later corrections of `wall_ns` do not
-    affect it; `Monitor` adopts them.
+    The clock keeps running during system sleep. Later changes to `wall_ns` do not affect it; `Monitor` handles them
+    separately.
     """
     offset_ns = wall_ns() - elapsed_ns()
     return lambda: offset_ns + elapsed_ns()
@@ -30,10 +30,10 @@ T = TypeVar("T")
 
 
 def shifted(value: T, by_ns: DurationNs) -> T:
-    """Return a copy of a state, or of any part of it, for a clock that was set forward by `by_ns`.
+    """Return a copy of a state, or any part of one, adjusted for a clock that was set forward by `by_ns`.
 
-    The annotation of each field of a struct or a named tuple decides: an `EpochNs` moves with the clock, an `OffsetNs`
-    moves against it, and a `DurationNs` stays. A value of 0 means "never", and stays 0.
+    Struct and named tuple fields are adjusted according to their annotations: an `EpochNs` moves with the clock, an
+    `OffsetNs` moves the opposite way, and a `DurationNs` is unchanged. A value of 0 means "never" and is preserved.
     """
     return _shifted(value, by_ns, None)  # type: ignore[no-any-return]
 
@@ -74,7 +74,7 @@ def _field_kinds(record_type: type) -> Mapping[str, TimeKind | None]:
 
 
 def _kind_in(annotation: object) -> TimeKind | None:
-    """Return the kind of time in an annotation, at any depth, as in `Sourced[EpochNs] | None`."""
+    """Find the `TimeKind` in a possibly nested annotation, such as `Sourced[EpochNs] | None`."""
     if isinstance(annotation, TimeKind):
         return annotation
     for argument in get_args(annotation):
@@ -84,17 +84,17 @@ def _kind_in(annotation: object) -> TimeKind | None:
 
 
 class Clock:
-    """A monitor's clock: a steady clock plus an offset, `shift_ns`.
+    """A monitor's clock: a monotonic clock plus an offset, `shift_ns`.
 
-    Setting the system's time does not affect `now_ns`. It jumps only if the monitor changes `shift_ns`.
+    Changing the system time does not affect `now_ns`. It jumps only if the monitor changes `shift_ns`.
 
     Args:
-        steady_ns: Returns the time, and never jumps; see `make_clock`.
-        wall_ns: Returns the system's time.
+        steady_ns: The monotonic clock; see `make_clock`.
+        wall_ns: The system clock.
 
     Attributes:
-        shift_ns: What is added to the steady clock.
-        min_time_ns: No observation gets an earlier time, since time never goes back within a run.
+        shift_ns: The offset added to the monotonic clock.
+        min_time_ns: Lower bound for observation timestamps, which must never decrease within a run.
     """
 
     def __init__(self, steady_ns: Callable[[], EpochNs], wall_ns: Callable[[], EpochNs]) -> None:
@@ -104,7 +104,7 @@ class Clock:
         self.min_time_ns = 0
 
     def now_ns(self) -> EpochNs:
-        """Return the current time: the steady clock plus `shift_ns`."""
+        """Return the current time: the monotonic clock plus `shift_ns`."""
         return self.steady_ns() + self.shift_ns
 
     def convert(self, observation: Observation) -> Observation:

@@ -1,4 +1,4 @@
-"""Tests the connection to all servers of a cluster together, while the user waits, and looks at its members."""
+"""Interactive connection test that checks all of a cluster's servers concurrently and discovers its members."""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -20,25 +20,26 @@ from helios_system.tasks import in_background
 from helios_system.timeouts import wait_at_most
 
 MEMBERS_WITHIN_S: Final = 10.0
-"""Members are found after the second status."""
+"""Time limit for member discovery, which happens after the second status message."""
 POLLED_INSTEAD: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
-"""A step fails with these, but the gateway can be watched over REST."""
+"""Causes that fail a check step but still allow the gateway to be monitored by REST polling."""
 _STATUS_STEPS: Final = frozenset({CheckStep.STATUS, CheckStep.MEMBER_STATUS})
 _PASSWORD_STEPS: Final = frozenset({CheckStep.LOGIN, CheckStep.MEMBER_STATUS})
 _DOWN: Final = OUTAGE_CAUSES | {Cause.STATUS_TIMED_OUT}
 
 
 class ClusterCheck:
-    """One connection test of all servers of a cluster. Await `run`, then read the results.
+    """A connection test covering all of a cluster's servers. Await `run`, then read the results.
 
     Args:
         config: The cluster to test.
-        on_change: Is called after each new result.
-        new_addresses: Those that were just entered. If one seems to be down, it may be mistyped instead.
+        on_change: Called after each new result.
+        new_addresses: Addresses that the user has just entered. These may be mistyped, so a failure is not assumed to
+            be an outage.
 
     Attributes:
         results: The results of the steps that were not skipped, by server.
-        state: What a monitor saw after the steps; None until then, or if the test is not `is_ready`.
+        state: The cluster state observed after the steps. None until then, or if `is_ready` is false.
     """
 
     def __init__(
@@ -56,12 +57,12 @@ class ClusterCheck:
 
     @property
     def working(self) -> list[Address]:
-        """The servers that can be watched."""
+        """The servers that can be monitored."""
         return [address for address, results in self.results.items() if any(map(_shows_status, results))]
 
     @property
     def failures(self) -> dict[Address, CheckResult]:
-        """The first failed step of each server that cannot be watched. Those that are only down come last."""
+        """The first failed step of each server that cannot be monitored. Servers that are merely down come last."""
         working = self.working
         failures = []
         for address, results in self.results.items():
@@ -74,7 +75,7 @@ class ClusterCheck:
 
     @property
     def is_ready(self) -> bool:
-        """Whether nothing speaks against connecting: a server works, and each of the others works or is down."""
+        """Whether the test passed: at least one server works, and every other server works or is merely down."""
         down = [address for address, result in self.failures.items() if self._is_down(address, result)]
         return bool(self.working) and len(self.working) + len(down) == len(self.results)
 
@@ -93,7 +94,7 @@ class ClusterCheck:
             self._on_change()
 
     async def run(self) -> None:
-        """Test all servers concurrently, and fill `results`. If the test `is_ready` then, also set `state`.
+        """Test all servers concurrently and populate `results`. If the test passes, also set `state`.
 
         To avoid locking the account, a password goes to one server at a time until a server accepts it. After a
         refusal, the remaining servers are not tested.
@@ -156,7 +157,7 @@ def responding_members(state: ClusterState) -> dict[str, str]:
 
 
 def _is_complete(state: ClusterState) -> bool:
-    """Return whether the health is known, and each member has responded or is known to be lost."""
+    """Return whether the health is known and every member has responded or is known to be lost."""
     lost = {member.id for member in state.health.members.values() if member.is_lost}
     return state.health.level is not Health.UNKNOWN and state.members.keys() <= lost | responding_members(state).keys()
 
@@ -167,5 +168,6 @@ def _shows_status(result: CheckResult) -> bool:
 
 def _may_recover(failure: CheckResult) -> bool:
     if failure.cause is Cause.TLS:
-        return failure.diagnosis is Diagnosis.SERVER_CERTIFICATE_EXPIRED  # the cluster's fault, not a setting
+        # A cluster problem, not a client misconfiguration.
+        return failure.diagnosis is Diagnosis.SERVER_CERTIFICATE_EXPIRED
     return not needs_user(failure.cause, has_worked=False)

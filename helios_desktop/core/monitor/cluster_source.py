@@ -1,4 +1,4 @@
-"""What panels show: a cluster that is monitored live, or a replay."""
+"""The interface through which panels read a cluster, whether it is live or replayed from a recording."""
 
 from pathlib import Path
 from typing import Protocol
@@ -12,43 +12,43 @@ from helios_protocol.timestamps import EpochNs
 
 
 class ClusterSource(Protocol):
-    """The data of one cluster, read-only.
+    """Read-only view of a cluster's data.
 
-    `state` is replaced, so that it can be compared by identity. `log` and `series` grow, and are replaced if a monitor
-    begins a new run.
+    `state` is replaced on each change, so it can be compared by identity. `log` and `series` grow in place, and are
+    replaced when a monitor starts a new run.
     """
 
     @property
     def config(self) -> ClusterConfig:
-        """Return how to connect to the cluster."""
+        """The cluster's connection settings."""
 
     @property
     def state(self) -> ClusterState:
-        """Return the state at `now_ns`."""
+        """The cluster state at `now_ns`."""
 
     @property
     def log(self) -> EventLog:
-        """Return the latest events. Their numbers are those of the journal."""
+        """The most recent events, numbered as in the journal."""
 
     @property
     def series(self) -> SeriesStore:
-        """Return the time series in memory, from which the graphs are drawn."""
+        """The in-memory time series used for graphs."""
 
     @property
     def recording_path(self) -> Path | None:
-        """Return the path of the journal or recording; None if nothing is recorded.
+        """The path of the journal or recording, or None if nothing is recorded.
 
         Read events that are no longer in `log` from this file. An event has the same number in both.
         """
 
     @property
     def recording(self) -> RecordingStatus | None:
-        """Return the status of the recording; None if there is none."""
+        """The journal's write status, or None if nothing is being recorded."""
 
     def now_ns(self) -> EpochNs:
         """Return the current time, or the time at the end of a recording."""
 
 
 def environment_of(cluster: ClusterSource) -> str:
-    """Return the environment label: DEMO for simulated data, otherwise the one that the user chose, which can be ""."""
+    """Return the environment label: "DEMO" for simulated data, otherwise the configured label (possibly empty)."""
     return "DEMO" if cluster.state.is_simulated else cluster.config.environment

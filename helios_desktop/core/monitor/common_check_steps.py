@@ -1,4 +1,4 @@
-"""The steps of the connection check that any source can use: address, TLS, and what a real session reports."""
+"""Connection check steps shared by all sources: address, TLS, and checks that use a real session."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -45,23 +45,23 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import in_background
 
 METRICS_WITHIN_S: Final = 6.0
-"""Metrics are read every two seconds, and several ports may have to be tried."""
+"""Time limit for the first metrics. They are polled every two seconds, and several ports may have to be tried."""
 CONNECTED_WITHIN_S: Final = 60.0
-"""The check waits this long for the login, and for the WebSocket. A session gives up sooner, and says why."""
+"""Time limit for the login and WebSocket steps. The session itself times out sooner, with a specific reason."""
 PONG_WITHIN_S: Final = 3.0
 MAX_CLOCK_SKEW_MS: Final = 1_000
-"""Times are shown to the second, so a larger difference between the clocks is visible."""
+"""Clock skew that triggers a warning. Times are displayed to the second, so any larger skew is visible."""
 
 
 @asynccontextmanager
 async def prepare_steps(
     endpoint: Endpoint, now_ns: Callable[[], EpochNs], *, watch_s: float, status_s: float
 ) -> AsyncIterator[Steps]:
-    """Prepare the steps of the connection check for one server. Leaving the context closes their connections.
+    """Prepare the connection check steps for one server. Leaving the context closes their connections.
 
     Args:
         endpoint: The server. If it has a login, its token is ignored, so that the password is tested.
-        now_ns: Returns the time.
+        now_ns: Returns the current time.
         watch_s: How long to count messages; 0 skips that step.
         status_s: How long to wait for the first status.
 
@@ -94,10 +94,10 @@ async def prepare_steps(
 
 
 async def try_address(address: Address) -> StepConclusion:
-    """Check that the address is supported, and that its host accepts a connection, which is closed again.
+    """Check that the address is supported and reachable by opening and closing a connection.
 
     Returns:
-        A failed verdict on a network error, or after `CONNECT_TIMEOUT_S`. The step is skipped if there is a proxy.
+        A failure on a network error, or after `CONNECT_TIMEOUT_S`. The step is skipped if there is a proxy.
     """
     if failure := SOURCES[address.source].why_unsupported(address):
         return _failed(failure, address)
@@ -131,7 +131,7 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
         now_ns: The current time, to compare with the certificate's expiry.
 
     Returns:
-        A failed verdict on a network or TLS error, or after `CONNECT_TIMEOUT_S`; a warning if verification is off.
+        A failure on a network or TLS error or after `CONNECT_TIMEOUT_S`, or a warning if verification is off.
     """
     address = endpoint.address
     tls = endpoint.tls
@@ -144,7 +144,7 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
     except CallError as error:
         return _failed(error.failure, address)
     except TimeoutError:
-        # The previous step has opened the port, unless there is a proxy.
+        # The previous step showed that the port is open, unless there is a proxy.
         proxy = proxy_of(address)
         cause = Cause.NO_RESPONSE if proxy is None else Cause.TIMEOUT
         detail = f"{address.host_and_port}: no TLS handshake in time{through(proxy)}"
@@ -168,7 +168,7 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> StepCon
         now_ns: The current time, to compare with the certificate's expiry.
 
     Returns:
-        A failed verdict on a rejection or a network error, or after `CONNECT_TIMEOUT_S`.
+        A failure on a rejection or a network error, or after `CONNECT_TIMEOUT_S`.
     """
     address = endpoint.address
     tls = endpoint.tls
@@ -188,19 +188,19 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> StepCon
 
 
 class WatchedSession:
-    """A real session with one server, and what it has observed. It runs from `start` until `at_end` closes.
+    """A real session used to probe one server. Runs from `start` until `at_end` is closed.
 
     Args:
         endpoint: The server.
-        now_ns: Returns the time.
-        at_end: The stack that stops the session.
+        now_ns: Returns the current time.
+        at_end: The exit stack that stops the session.
 
     Attributes:
         state: The state after all observations so far.
         reached: The phases that the connection has been in.
-        failure: Why the connection failed first; None if it has not.
-        has_pushed_status: A valid status arrived over the WebSocket.
-        last_error: The last error that the server pushed, or what was wrong with a message; "" for none.
+        failure: The first connection failure, if any.
+        has_pushed_status: Whether a valid status has arrived over the WebSocket.
+        last_error: The last server error or message parsing error, or "" if there was none.
     """
 
     def __init__(self, endpoint: Endpoint, now_ns: Callable[[], EpochNs], at_end: AsyncExitStack) -> None:
@@ -216,7 +216,7 @@ class WatchedSession:
 
     @property
     def observer(self) -> ObserverState:
-        """The connection, and what the server has reported."""
+        """The connection state and the server's latest report."""
         name = self.endpoint.address.name
         return self.state.observers.get(name) or ObserverState(name)
 
@@ -232,9 +232,9 @@ class WatchedSession:
         return session
 
     async def wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
-        """Wait until `holds()` is true, for at most `timeout_s`, and return whether it is true then.
+        """Wait up to `timeout_s` for `holds()` to become true, and return its final value.
 
-        It is tested at once, after each change of the session, and once more at the end.
+        The predicate is evaluated immediately, after each observation, and once more at the end.
         """
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
@@ -263,7 +263,7 @@ class WatchedSession:
 
 
 class GatewayChecks:
-    """The check steps for a gateway, which pushes messages. Call `try_login` first, since it starts the session.
+    """Check steps for a gateway, which pushes messages. Call `try_login` first, since it starts the session.
 
     Args:
         session: A session that has not been started.
@@ -277,15 +277,15 @@ class GatewayChecks:
         self._watch_s = watch_s
 
     async def try_login(self) -> StepConclusion:
-        """Start the session, and return the verdict of its login. Call it before the other steps.
+        """Start the session and check the login. Call this before the other steps.
 
-        The verdict is a failure if the login fails, or takes longer than `CONNECTED_WITHIN_S`. Only `try_socket` shows
-        whether the gateway accepts the token. A supplied token that has expired is a warning.
+        The step fails if the login fails or takes longer than `CONNECTED_WITHIN_S`. Only `try_socket` shows
+        whether the gateway accepts the token. A supplied token that has expired produces a warning.
         """
         session = self._session
         source_session = await session.start()
         if isinstance(source_session, GatewaySession):
-            source_session.poll(frozenset({Status}))  # if none is pushed, the response shows why
+            source_session.poll(frozenset({Status}))  # if no status is pushed, the REST response shows why
         if not await self._wait_for(lambda: Phase.CONNECTING in session.reached, CONNECTED_WITHIN_S):
             return failed(session.failure or Failure(Cause.TIMEOUT))
 
@@ -308,7 +308,7 @@ class GatewayChecks:
     async def try_socket(self) -> StepConclusion:
         """Wait up to `CONNECTED_WITHIN_S` for the session to open its WebSocket. Call `try_login` first to start it.
 
-        A connection error or a timeout is returned as a failed verdict, and is not raised.
+        A connection error or a timeout is returned as a failed result rather than raised.
         """
         session = self._session
         if await self._wait_for(lambda: Phase.SYNCING in session.reached, CONNECTED_WITHIN_S):
@@ -319,7 +319,7 @@ class GatewayChecks:
         """Wait up to the constructor's `status_s` for a status on the WebSocket. Call it after `try_socket`.
 
         Returns:
-            A verdict that describes the status. If none arrives, a failed verdict with the likely cause.
+            A result describing the status, or a failure with the likely cause if no status arrives.
         """
         session = self._session
         await self._wait_for(lambda: session.has_pushed_status or session.observer.raft_disabled, self._status_s)
@@ -338,7 +338,7 @@ class GatewayChecks:
         return failed(session.failure or Failure(cause, session.last_error))
 
     async def try_protocol(self) -> StepConclusion:
-        """Return a successful verdict that names the kind of gateway. Call it after `try_status`."""
+        """Report which protocol variant the gateway uses. Always succeeds. Call this after `try_status`."""
         capabilities = self._session.observer.capabilities
         if not capabilities.pushes_changes:
             return ok("Helios gateway; some data is polled over REST.")
@@ -350,7 +350,7 @@ class GatewayChecks:
         """Wait up to `PONG_WITHIN_S` for the first reply to a ping. Call it after `try_socket`.
 
         Returns:
-            A verdict with the clock skew; a warning if the skew is unknown or above `MAX_CLOCK_SKEW_MS`.
+            A result stating the clock skew. It is a warning if the skew is unknown or above `MAX_CLOCK_SKEW_MS`.
         """
         await self._wait_for(lambda: self._session.observer.traffic.rtt_ns is not None, PONG_WITHIN_S)
         traffic = self._session.observer.traffic
@@ -382,13 +382,13 @@ class GatewayChecks:
         return note(f"{text} {verdict.text}", verdict.advice, verdict.cause)
 
     async def _wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
-        """Wait until a condition holds. Return False on timeout, or if the connection fails before."""
+        """Wait until a condition holds. Return False on timeout, or if the connection fails first."""
         await self._session.wait_for(lambda: holds() or self._session.failure, timeout_s)
         return bool(holds())
 
 
 class MemberChecks:
-    """The check steps for a member, which is polled. Call `try_status` first, since it starts the session.
+    """Check steps for a directly polled member. Call `try_status` first, since it starts the session.
 
     Args:
         session: A session that has not been started.
@@ -403,7 +403,7 @@ class MemberChecks:
         """Start the session, and wait up to the constructor's `status_s` for a status. Call it before the other steps.
 
         Returns:
-            A failed verdict on a connection error or a timeout. Otherwise a verdict that describes the status, which is
+            A failure on a connection error or a timeout. Otherwise a result describing the status, which is
             a warning if there are health problems.
         """
         session = self._session
@@ -431,7 +431,7 @@ class MemberChecks:
         return note(text, " ".join(problems)) if problems else ok(text)
 
     async def try_members(self) -> StepConclusion:
-        """Return a verdict that lists the members; a warning if the server sent no list. Call it after `try_status`."""
+        """Report the cluster's members, or warn if the server sent no member list. Call this after `try_status`."""
         report = self._session.observer.report
         if report.members is None:
             text = f"{report.node} is a learner, and does not know the other members."
@@ -444,7 +444,7 @@ class MemberChecks:
         return ok(text)
 
     async def try_metrics(self) -> StepConclusion:
-        """Wait up to `METRICS_WITHIN_S` for the member's first metrics. If none arrive, the verdict is a warning."""
+        """Wait up to `METRICS_WITHIN_S` for the member's first metrics, and warn if none arrive."""
         session = self._session
         if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
             return ok("Found. They show the disk, the database and the links between members.")

@@ -1,4 +1,4 @@
-"""Tests the connection to one server step by step: which step fails, why, and what to do about it."""
+"""Test the connection to one server step by step, reporting the cause of any failure and how to fix it."""
 
 from collections.abc import AsyncGenerator, Callable, Sequence
 
@@ -35,19 +35,19 @@ async def check(
 ) -> AsyncGenerator[CheckResult, None]:
     """Test the connection to one server, step by step.
 
-    If a step fails, the later ones are skipped. Failures of the gateway and the network raise no exception. A caller
-    that stops early must close the generator (`contextlib.aclosing`). That, or a cancellation, closes the connection
-    safely, which takes three seconds at most.
+    If a step fails, the later ones are skipped. Gateway and network failures are yielded, not raised. A caller
+    that stops early must close the generator (`contextlib.aclosing`). Closing or cancelling it shuts the connection
+    down safely within three seconds.
 
     Args:
         config: The cluster, with its credentials and TLS settings.
         address: The server to test.
-        now_ns: Returns the time, and must never go back.
+        now_ns: A monotonic clock.
         watch_s: How long to count messages after the first status; 0 skips that step.
         status_within_s: How long to wait for the first status.
 
     Yields:
-        One result per step of `check_plan`, as soon as it is known. An unapproved server has a single, failed result.
+        One result per step of `check_plan`, as soon as it is known. An unapproved server yields a single failure.
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.
     from helios_desktop.core.monitor.common_check_steps import prepare_steps  # noqa: PLC0415 - see above

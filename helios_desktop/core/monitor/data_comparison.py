@@ -1,4 +1,4 @@
-"""Compares the data of all members, as often as it takes to get a result that can be trusted."""
+"""Check that all members store the same data by comparing hashes, retrying until the result is reliable."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -15,18 +15,22 @@ from helios_desktop.core.sources.source import ComparingSession, DataPosition
 from helios_protocol.sorting import sorted_names
 
 MAX_COMPARISONS: Final = 4
-"""A difference needs two, and a compaction can spoil one. Each of them costs every member a read of its database."""
+"""Maximum number of comparison rounds.
+
+Confirming a difference takes two rounds, and a compaction can invalidate a round. In each round, every member has to
+read its database.
+"""
 
 
 @dataclass(frozen=True)
 class ComparisonResult:
-    """The result of comparing the members' data, for the terminal and the window.
+    """The result of comparing the members' data, for display in the CLI and the GUI.
 
     Attributes:
-        compared: The members, grouped by equal hashes; None unless at least two members were compared.
-        not_compared: Why each other member was left out, by member name.
-        differences: A sentence for each member whose revision is too low for the entries that it has applied.
-        repair_url: The instructions for members whose data differs.
+        compared: The members grouped by hash, or None if fewer than two members were compared.
+        not_compared: The reason each remaining member was skipped, by member name.
+        differences: A message for each member whose revision is too low for the entries that it has applied.
+        repair_url: A link to repair instructions for members whose data differs.
     """
 
     compared: ComparedData | None
@@ -36,14 +40,14 @@ class ComparisonResult:
 
     @property
     def is_same(self) -> bool:
-        """Whether all members were compared, and have the same data."""
+        """Whether all members were compared and have the same data."""
         return (
             self.compared is not None and len(self.compared.groups) == 1 and not (self.not_compared or self.differences)
         )
 
     @property
     def lines(self) -> list[str]:
-        """The result, who was not compared and why, and what to do, as sentences."""
+        """User-facing lines describing the result, any skipped members and the recommended action."""
         no_result = "No result: fewer than two members could be compared."
         lines = (
             list(self.differences or [no_result]) if self.compared is None else [*self.differences, self.compared.text]
@@ -76,14 +80,14 @@ class ComparisonResult:
 async def compare_data(
     sessions: Mapping[str, ComparingSession], get_state: Callable[[], ClusterState]
 ) -> ComparisonResult:
-    """Compare the hashes of the members' data. After a difference or a compaction, compare again.
+    """Compare the members' data hashes, repeating the comparison after a mismatch or a compaction.
 
     Args:
         sessions: The session of each member, by member name.
         get_state: Returns the state with everything that the sessions have observed so far.
 
     Returns:
-        The last of up to `MAX_COMPARISONS` comparisons. A failed request raises nothing: its member is listed in
+        The last of up to `MAX_COMPARISONS` comparisons. A failed request does not raise: its member is listed in
         `not_compared`.
     """
     number = max(comparisons(get_state()), default=0)
@@ -120,7 +124,7 @@ async def compare_data(
 
 
 async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict[str, str]) -> dict[str, DataPosition]:
-    """Return the positions of the members that have no error yet, and add to `errors`."""
+    """Read the data position of each member that has not failed yet, adding new failures to `errors`."""
     positions = {}
     for node in (node for node in sessions if node not in errors):
         try:
@@ -133,9 +137,10 @@ async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict
 def _revision_differences(
     first: Mapping[str, DataPosition], second: Mapping[str, DataPosition], third: Mapping[str, DataPosition]
 ) -> dict[str, str]:
-    """Return a sentence per member that has applied all that another had committed, and then has a lower revision.
+    """Return a message for each member that has applied all of a peer's commits but still has a lower revision.
 
-    A member that only lags has not applied that. Each step has its own reading, because a status is not atomic.
+    A member that is merely lagging would not have applied them. Each step uses a separate reading, because a status
+    response is not atomic.
     """
     differences = {}
     for node, other in permutations(third, 2):

@@ -1,7 +1,7 @@
-"""Where a monitor's observations come from: from its own sessions, or from a gateway that passes on its own.
+"""Feeds that supply a monitor with observations, either from its own sessions or relayed by a gateway.
 
-A monitor begins with a `DirectFeed`. A checkpoint from the gateway (`relay.py`) replaces that with a `RelayedFeed`, and
-a message of a single node brings it back.
+A monitor starts with a `DirectFeed`. It switches to a `RelayedFeed` when the gateway sends a checkpoint (see
+`relay.py`), and back when it receives an ordinary single-node message.
 """
 
 import asyncio
@@ -32,21 +32,21 @@ from helios_desktop.core.monitor.clock import Clock, shifted
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_BATCH: Final = 64
-"""A batch has at most this many frames. Batches help the window to keep up with 5 000 frames per second."""
+"""Maximum number of frames per batch. Batching helps the GUI keep up with 5,000 frames per second."""
 CLOCK_JUMP_NS: Final = 2 * NS
-"""A smaller correction of the clock needs no event and no new run of the recording."""
+"""Minimum clock correction that produces an event and starts a new run in the journal."""
 _CLOCK_NOISE_NS: Final = NS // 10
 
 _log = logging.getLogger(__name__)
 
 
 class FeedOwner(Protocol):
-    """The interface of `Monitor` that is used by a feed, the object that supplies the monitor's observations.
+    """The subset of the `Monitor` interface that feeds use.
 
     Attributes:
         clock: The monitor's clock.
         feed: The active feed: a `DirectFeed` for the monitor's own sessions, or a `RelayedFeed` for the
-            observations that a gateway passes on.
+            observations that a gateway relays.
     """
 
     clock: Clock
@@ -58,7 +58,7 @@ class FeedOwner(Protocol):
 
     @property
     def series(self) -> SeriesStore:
-        """The data of the graphs."""
+        """The time series used for graphs."""
 
     def apply(self, *observations: Observation) -> None:
         """Apply observations to the state in order, record them, and call the monitor's listeners."""
@@ -67,26 +67,26 @@ class FeedOwner(Protocol):
         """Make the monitor's `run` fail with this error. If `run` is not running, the error is raised here."""
 
     def replace_projection(self, state: ClusterState, series: SeriesStore, ended_ns: EpochNs) -> None:
-        """Continue with another state, in a new run of the recording.
+        """Replace the state and start a new run in the journal.
 
         Args:
             state: The new state.
-            series: The new data of the graphs.
-            ended_ns: When the previous run ended, by that run's clock.
+            series: The new time series.
+            ended_ns: The end time of the previous run, according to that run's clock.
         """
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
-        """Replace the monitor's state and series with those from a relaying gateway's checkpoint, in a new run."""
+        """Start a new run with the state and series from a relaying gateway's checkpoint."""
 
     def fetch_missing_history(self) -> None:
-        """Start a background download of what the relaying gateway recorded before its last checkpoint.
+        """Start a background download of the history that precedes the relaying gateway's last checkpoint.
 
-        Call it repeatedly: it does nothing until the new run is on the disk, and starts only one download per run.
+        Call this repeatedly. It does nothing until the new run has been written, and downloads only once per run.
         """
 
 
 class DirectFeed:
-    """Updates a monitor with the observations of its own connections, using this machine's clock.
+    """Feed that applies observations from the monitor's own connections, using the local clock.
 
     Pass each observation to `on_observation`, and call `prepare_tick` before each tick.
 
@@ -103,7 +103,7 @@ class DirectFeed:
     def on_observation(self, observation: Observation) -> None:
         """Apply an observation to the monitor, after any that are still queued. Call it on the event loop.
 
-        WebSocket frames are batched until the end of this turn of the loop, or until there are `MAX_BATCH`.
+        WebSocket frames are batched until the end of the loop iteration, or until `MAX_BATCH` are pending.
         """
         self._pending.append(observation)
         if observation.kind is not Kind.FRAME or len(self._pending) >= MAX_BATCH:
@@ -121,14 +121,14 @@ class DirectFeed:
             _continue_from(message, self._owner)
 
     def prepare_tick(self) -> bool:
-        """Adopt a correction of this machine's clock, and return True: the monitor makes its own ticks.
+        """Apply any system clock correction, and return True because the monitor generates its own ticks.
 
-        Call it before each tick. A correction of `CLOCK_JUMP_NS` or more shifts all times, and begins a new run.
+        Call it before each tick. A correction of `CLOCK_JUMP_NS` or more shifts all timestamps and starts a new run.
         """
         owner = self._owner
         clock = owner.clock
         now_ns = clock.now_ns()
-        by_ns = clock.wall_ns() - now_ns  # sleep is no correction: the steady clock counts it too
+        by_ns = clock.wall_ns() - now_ns  # unaffected by system sleep, which both clocks count
         if abs(by_ns) < _CLOCK_NOISE_NS:
             return True
 
@@ -158,7 +158,7 @@ class DirectFeed:
 
 
 class RelayedFeed:
-    """Updates a monitor with the observations and ticks that a gateway relays, using the gateway's clock.
+    """Feed that applies the observations and ticks relayed by a gateway, using the gateway's clock.
 
     Pass relayed messages to `on_relayed`, and local observations to `on_observation`. A relayed checkpoint replaces
     the monitor's state and this feed.
@@ -167,7 +167,7 @@ class RelayedFeed:
         owner: The monitor to update.
 
     Attributes:
-        is_cut_off: The connection to the gateway is lost. Local observations are not recorded meanwhile.
+        is_cut_off: Whether the connection to the gateway is down. While it is, local observations are not recorded.
     """
 
     def __init__(self, owner: FeedOwner) -> None:
@@ -185,7 +185,7 @@ class RelayedFeed:
         if observation.kind is Kind.TICK:
             owner.apply(observation)
         elif observation.kind is Kind.FRAME:
-            # The gateway no longer relays: it sends the messages of one node.
+            # The gateway has stopped relaying and is sending a single node's messages.
             owner.feed = DirectFeed(owner)
             owner.replace_projection(ClusterState(now_ns=observation.received_ns), SeriesStore(), owner.state.now_ns)
             owner.feed.on_observation(observation)
@@ -196,7 +196,7 @@ class RelayedFeed:
 
             self.is_cut_off = True
             if change.cause is Cause.REFUSED:
-                # This gateway is down. From a member's own address, it would mean that the member has stopped.
+                # Only the gateway is down. REFUSED on a member's connection would imply that the member has stopped.
                 change = replace(change, cause=Cause.UNREACHABLE)
             names = owner.state.observers or (observation.observer,)
             epoch = observation.epoch
@@ -210,7 +210,7 @@ class RelayedFeed:
         """
         owner = self._owner
         if isinstance(message, Checkpoint) and self.is_cut_off:
-            # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
+            # A gateway with a stuck monitor still sends its stale state. Wait for an observation to confirm recovery.
             self._held_checkpoint = message
         elif isinstance(message, Checkpoint):
             _continue_from(message, owner)
@@ -221,7 +221,7 @@ class RelayedFeed:
             owner.feed.on_relayed(message)
         elif message and not self.is_cut_off:
             owner.apply(*message)
-            # All ages are relative to the gateway's clock, if it differs.
+            # Follow the gateway's clock if it differs from ours, since all ages are relative to it.
             by_ns = owner.state.now_ns - owner.clock.now_ns()
             if abs(by_ns) > CLOCK_JUMP_NS:
                 owner.clock.shift_ns += by_ns
@@ -239,7 +239,7 @@ Feed = DirectFeed | RelayedFeed
 
 
 def _continue_from(checkpoint: Checkpoint, owner: FeedOwner) -> None:
-    """Adopt the state of another process, with a new feed. An invalid one is logged, and changes nothing."""
+    """Restore a relayed checkpoint and switch to a new `RelayedFeed`. Invalid checkpoints are logged and ignored."""
     try:
         if checkpoint.fold == FOLD_VERSION:
             state = restore_checked(checkpoint.state, FOLD_VERSION)
@@ -247,7 +247,7 @@ def _continue_from(checkpoint: Checkpoint, owner: FeedOwner) -> None:
         else:
             state = restore_foreign(checkpoint.state)
             series = SeriesStore()
-            with suppress(SamplesError):  # if their format has changed, the graphs begin now
+            with suppress(SamplesError):  # if the sample format has changed, the graphs start empty
                 series = restore_series((upgrade_samples(checkpoint.samples, checkpoint.fold),))
     except (CheckpointError, SamplesError) as error:
         _log.error("the recorder's checkpoint is invalid: %s", error)

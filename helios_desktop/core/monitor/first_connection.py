@@ -1,4 +1,4 @@
-"""Decides whether the first connection to a cluster has worked, and if not, why."""
+"""Determine whether the initial connection to a cluster succeeded, and explain any failure."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
@@ -15,7 +15,10 @@ from helios_protocol.messages import Malformed, ServerError
 from helios_protocol.timestamps import NS
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
-"""This is two status periods of a gateway, and a second more than a session waits for its first response."""
+"""Time limit for the first status.
+
+Covers two gateway status intervals, and is one second longer than a session's timeout for its first response.
+"""
 
 
 OUTAGE_CAUSES: Final = frozenset(
@@ -29,15 +32,15 @@ OUTAGE_CAUSES: Final = frozenset(
         Cause.SILENT,
     }
 )
-"""A cluster can recover from these, while the user changes nothing here."""
+"""Failure causes from which a cluster can recover without any change to the client's settings."""
 _WRONG_ADDRESS_CAUSES: Final = frozenset(
     {Cause.UNKNOWN_HOST, Cause.NOT_FOUND, Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.PROXY}
 )
-"""A mistyped address fails like this, and so does a right one during a deployment."""
+"""Failure causes that suggest a mistyped address, but also occur with a correct address during a deployment."""
 
 
 class FailureKind(IntEnum):
-    """Why there is no connection. The lower the value, the more the user can do about the failure.
+    """Category of a connection failure. Lower values are more actionable for the user.
 
     Attributes:
         CREDENTIALS_REFUSED: The credentials are wrong, expired or revoked.
@@ -70,7 +73,7 @@ _KINDS: Final = {
 
 
 def failure_kind(cause: Cause) -> FailureKind:
-    """Return the kind of failure that has this cause."""
+    """Return the failure category for a cause."""
     return _KINDS.get(cause, FailureKind.CANNOT_CONNECT)
 
 
@@ -80,8 +83,8 @@ class ConnectionFailure:
 
     Attributes:
         kind: The category of the failure.
-        summary: The message for the user, without secrets. It can have one line per server.
-        is_outage: The cluster may be down, so it is worth watching.
+        summary: The message for the user, without secrets. It may have one line per server.
+        is_outage: Whether the cluster may simply be down, in which case monitoring should continue.
     """
 
     kind: FailureKind
@@ -90,23 +93,23 @@ class ConnectionFailure:
 
 
 class FirstConnection:
-    """Decides whether the initial connection to a cluster has succeeded or failed.
+    """Tracker for the outcome of the initial connection to a cluster.
 
     Call `update` after each observation, then read the attributes. The connection succeeds when any server sends a
     valid status, and fails when all servers have failed once.
 
-    An outage is no reason to give up if the servers are the members themselves, or if the cluster is a known one. A
-    gateway is a service in front of the cluster: if a new address of one does not work, it is probably wrong.
+    An outage is not fatal when connecting directly to members or to a known cluster. A gateway, by contrast, is a
+    separate service in front of the cluster, so a new gateway address that does not work is probably wrong.
 
     Args:
-        needs_status: False if there is no subscription to the status, so that any message is enough.
-        gateways: How many servers the monitor connects to.
-        is_known: The cluster is saved, or its members were found through these addresses before.
+        needs_status: Whether a status is required. Pass False if status is not subscribed, to accept any message.
+        gateways: The number of servers that the monitor connects to.
+        is_known: Whether the cluster is saved, or its members were previously discovered through these addresses.
 
     Attributes:
-        failure: Why to give up; None while a connection may still succeed.
-        outage: Why all servers have failed, if the cluster is worth waiting for; otherwise None.
-        is_established: There was a valid status; later errors do not count as a failure.
+        failure: The fatal failure, or None while a connection may still succeed.
+        outage: The combined failure if all servers have failed but the cluster may recover, otherwise None.
+        is_established: Whether a valid status has been received. Later errors do not count as a failure.
     """
 
     def __init__(self, *, needs_status: bool, gateways: int = 1, is_known: bool = False) -> None:
@@ -147,7 +150,7 @@ class FirstConnection:
         if self.is_established or len(self._failures) < self._gateways:
             return
 
-        # The failures are listed in the order of the gateways, not in the order in which they happened.
+        # List the failures in gateway order rather than chronologically.
         failures = {name: self._failures[name] for name in state.observers if name in self._failures}
         failure = _combined(failures, state.server)
         if not failure.is_outage:
@@ -184,7 +187,7 @@ class FirstConnection:
         ):
             return False
         if observer.connection.cause in _WRONG_ADDRESS_CAUSES:
-            return self._is_known  # then it is no typo: the name of a pod, for example, disappears with it
+            return self._is_known  # not a typo if known: a pod's DNS name, for example, disappears with the pod
         return (
             observer.connection.cause in OUTAGE_CAUSES
             or observer.connection.diagnosis is Diagnosis.SERVER_CERTIFICATE_EXPIRED
@@ -206,7 +209,7 @@ class FirstConnection:
 
 
 def failure_message(observer: ObserverState) -> FailureMessage:
-    """Return the user's message about an observer's failed connection. The caller adds the server's address."""
+    """Return the user-facing message for an observer's failed connection. The caller adds the server's address."""
     detail = printable(observer.connection.detail).removeprefix(f"{observer.name}: ")
     return explain(observer.connection.cause, detail, observer.server, observer.connection.diagnosis)
 
@@ -218,10 +221,10 @@ def _no_connection() -> ConnectionFailure:
 
 
 def _combined(failures: Mapping[str, ConnectionFailure], server: str) -> ConnectionFailure:
-    """Return one error for all servers. If there are several, each has a line of its own."""
+    """Merge per-server failures into a single failure with one line per server."""
     kind = min(failure.kind for failure in failures.values())
     lines = [f"{name}: {failure.summary}" for name, failure in failures.items()]
-    # A refused login would be refused by the others, too.
+    # If one server rejects the login, the others would too.
     is_outage = kind >= FailureKind.NO_STATUS and any(failure.is_outage for failure in failures.values())
     if len(lines) == 1:
         return ConnectionFailure(kind, lines[0], is_outage)

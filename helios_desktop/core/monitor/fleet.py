@@ -1,4 +1,4 @@
-"""All open clusters. Each is watched by its own task, so an error in one does not affect the others."""
+"""Manage the set of open clusters. Each is monitored in its own task, so that errors stay isolated."""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable
@@ -17,25 +17,25 @@ from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_system.tasks import Tasks, shielded
 
 OnMonitor = Callable[[Monitor], None]
-"""Receives each new monitor of a cluster."""
+"""Callback invoked with each new monitor for a cluster."""
 OnMessage = Callable[[str], None]
-"""Receives a sentence that says why a cluster is not shown or not recorded."""
+"""Callback invoked with a user-facing message explaining why a cluster is not shown or not recorded."""
 Watch = Callable[[ClusterConfig, OnMonitor, OnMessage], Coroutine[Any, Any, None]]
-"""Watches a cluster until cancelled."""
+"""Coroutine function that monitors a cluster until cancelled."""
 ServeDemo = Callable[[], AbstractAsyncContextManager[tuple[ClusterConfig, DemoAccess]]]
-"""Serves the demo cluster while it is entered. Raises OSError if that fails."""
+"""Factory for an async context manager that serves the demo cluster. Raises `OSError` on failure."""
 
 
 class OpenCluster:
-    """One open cluster. Only its fleet changes it.
+    """A cluster in a `Fleet`. Only the fleet may modify it.
 
     Attributes:
-        demo: Access to fault injection if this program serves the cluster; otherwise None.
-        is_dead: An error has ended the cluster's task. Opening the cluster again starts a new task.
-        config: How to connect at present.
-        monitor: What to show; None at first. After an error it is no longer updated.
-        journal: The file into which that monitor began to record, if any. A stopped monitor no longer knows it.
-        message: Why there is nothing to show, or nothing new; "" if there is no problem.
+        demo: The fault injection interface if this process serves the cluster, otherwise None.
+        is_dead: Whether the cluster's task has crashed. Opening the cluster again starts a new task.
+        config: The current connection settings.
+        monitor: The cluster's monitor, or None until it is created. It stops updating after a crash.
+        journal: The path of the monitor's journal, if any. Kept here because a stopped monitor no longer exposes it.
+        message: An explanation of why data is missing or stale, or "" if there is no problem.
         is_ready: Set as soon as there is a monitor or a message.
     """
 
@@ -70,22 +70,23 @@ class OpenCluster:
 
     @property
     def is_seeding(self) -> bool:
-        """Whether this is the demo, and it has nothing to show yet because it is still simulating its history."""
+        """Whether this is the demo cluster and it is still generating its simulated history."""
         return self.demo is not None and self.config.past is not None and not self.is_ready.is_set()
 
     @property
     def names(self) -> ShortNames:
-        """The short names of its members."""
+        """The short names of the cluster's members."""
         return short_names(() if self.monitor is None else self.monitor.state.members)
 
 
 class Fleet:
-    """Opens and closes clusters. All methods must be called on one event loop, and `end` must be the last call.
+    """The collection of open clusters and their monitoring tasks.
 
-    If a caller is cancelled while it waits, the cluster is opened or closed anyway: its window may have been closed.
+    All methods must be called on the same event loop, and `end` must be the last call. Opening or closing a cluster
+    completes even if the caller is cancelled, for example because its window was closed.
 
     Args:
-        watch: Watches one cluster until cancelled. Each cluster runs it in a task of its own.
+        watch: Monitors one cluster until cancelled. Runs in a separate task for each cluster.
         serve_demo: Serves the demo cluster for `open_demo`.
 
     Attributes:
@@ -100,16 +101,16 @@ class Fleet:
         self._demo: asyncio.Future[OpenCluster] | None = None
         self._running = Tasks()
         self._tasks: dict[asyncio.Task[None], OpenCluster | None] = {}
-        """All tasks that have not ended, also of closed clusters; None is the demo."""
+        """All unfinished tasks, including tasks for closed clusters. The demo's task maps to None."""
         self._listeners: tuple[Callable[[], None], ...] = ()
 
     @property
     def opened(self) -> tuple[OpenCluster, ...]:
-        """Return the open clusters, in the order in which they were opened."""
+        """The open clusters, in the order in which they were opened."""
         return tuple(self._opened)
 
     def listen(self, listener: Callable[[], None]) -> Callable[[], None]:
-        """Call `listener` when a cluster is opened, closed or changed. Return a function that stops this."""
+        """Call `listener` when a cluster is opened, closed or changed. Return an unsubscribe function."""
         self._listeners = (*self._listeners, listener)
 
         def stop() -> None:
@@ -125,10 +126,10 @@ class Fleet:
         return min(matches, key=lambda other: other.config.saved_id != config.saved_id, default=None)
 
     async def open(self, config: ClusterConfig) -> OpenCluster:
-        """Start watching a cluster in a background task, without waiting for a connection.
+        """Start monitoring a cluster in a background task, without waiting for a connection.
 
-        If the cluster is open, it is returned as it is. With other settings, such as a new password, it reconnects,
-        and keeps its subscriptions.
+        If the cluster is already open, it is reused. If its settings differ, such as the password, it reconnects and
+        keeps its subscriptions.
 
         Returns:
             The cluster, as soon as it has a `monitor`, or a `message` that says why there is nothing to show.
@@ -141,15 +142,16 @@ class Fleet:
         else:
             self._apply(opened, _merged(opened.config, config))
             if config.credentials.is_typed and opened.monitor is not None:
-                opened.monitor.reconnect_now()  # unlike an edit, logging in ends a Disconnect
+                opened.monitor.reconnect_now()  # unlike editing settings, logging in overrides a manual disconnect
 
         await opened.is_ready.wait()
         return opened
 
     async def reconfigure(self, opened: OpenCluster, config: ClusterConfig) -> None:
-        """Replace the settings of a cluster, unless it was closed. Its history and its subscriptions continue.
+        """Replace a cluster's settings, preserving its history and subscriptions. Ignores closed clusters.
 
-        A new name or label drops no connection. The method returns at the same point as `open`.
+        Changing only the name or label does not drop any connection. Like `open`, this waits until the cluster is
+        ready.
         """
         if opened not in self._opened:
             return
@@ -160,7 +162,7 @@ class Fleet:
         await opened.is_ready.wait()
 
     async def open_demo(self) -> OpenCluster:
-        """Serve and watch the demo cluster, or return it if it is open. Raises OSError if it cannot be served."""
+        """Start and monitor the demo cluster, or return it if already open. Raises `OSError` if it cannot start."""
         if self._demo is not None and self._demo.done() and not self._is_running(self._demo.result()):
             await self.close(self._demo.result())
         if self._demo is None:
@@ -172,7 +174,7 @@ class Fleet:
         return opened
 
     async def close(self, opened: OpenCluster) -> None:
-        """Stop watching a cluster. It is removed immediately; the method returns when its recording is written."""
+        """Stop monitoring a cluster. Removes it immediately, then waits for its journal to be flushed."""
         if opened not in self._opened:
             return
 
@@ -185,11 +187,11 @@ class Fleet:
             await asyncio.wait({task})
 
     async def end(self) -> None:
-        """Close all clusters. None may be opened afterwards."""
+        """Close all clusters. The fleet must not be used afterwards."""
         await self._running.close()
 
     def _apply(self, opened: OpenCluster, config: ClusterConfig) -> None:
-        """Give new settings to the running monitor, or replace it if it cannot adopt them."""
+        """Apply new settings to the running monitor, or replace the monitor if it cannot be reconfigured."""
         is_retry = self._allow_typed_password(config)
         continues = self._is_running(opened) and _try_to_continue(opened, config)
         is_insecure_once = config.is_insecure_once or opened.config.is_insecure_once
@@ -204,7 +206,7 @@ class Fleet:
             self._start_watching(opened)
 
     def _allow_typed_password(self, config: ClusterConfig) -> bool:
-        """Allow a password that the user has just typed, and return whether it had been refused."""
+        """Unblock a password that the user has just typed, and return whether it was previously rejected."""
         return config.credentials.is_typed and self.refused.allow(config.credentials)
 
     # Tasks
@@ -227,7 +229,7 @@ class Fleet:
         return task
 
     def _previous_tasks(self, key: ClusterKey | None) -> set[asyncio.Task[None]]:
-        """Return the tasks that watched this cluster before, and still use its journal."""
+        """Return this cluster's earlier monitoring tasks that are still using its journal."""
         if key is None:
             return {task for task, other in self._tasks.items() if other is None}
         cluster_tasks = (task for task, other in self._tasks.items() if other is not None and other.key.matches(key))
@@ -242,11 +244,11 @@ class Fleet:
             self._notify()
 
         def on_monitor(monitor: Monitor) -> None:
-            if monitor.topics != opened.config.topics:  # they were changed under the monitor that it replaces
+            if monitor.topics != opened.config.topics:  # the topics changed while the previous monitor was active
                 monitor.subscribe(opened.config.topics)
             monitor.listen_to_topics(keep_topics)
             if opened.monitor is not None and opened.journal == monitor.recording_path:
-                monitor.doubt = opened.monitor.doubt  # the history is still mixed
+                monitor.doubt = opened.monitor.doubt  # the journal may still mix two clusters
             opened.monitor = monitor
             opened.journal = monitor.recording_path
             opened.message = ""
@@ -261,7 +263,7 @@ class Fleet:
         await self._watch(opened.config, on_monitor, on_message)
 
     async def _run_demo(self, demo: asyncio.Future[OpenCluster], previous: set[asyncio.Task[None]]) -> None:
-        """Serve and watch the demo cluster. Set the result of `demo` when it is served, or its exception."""
+        """Serve and monitor the demo cluster, resolving the `demo` future once startup succeeds or fails."""
         try:
             if previous:
                 await asyncio.wait(previous)
@@ -290,7 +292,7 @@ class Fleet:
 
     def _on_stopped(self, opened: OpenCluster, task: asyncio.Task[None]) -> None:
         if self._opened.get(opened, task) is not task:
-            return  # another task watches it now
+            return  # a newer task has taken over
         error = None if task.cancelled() else task.exception()
         if error is not None:
             opened.is_dead = True
@@ -309,7 +311,10 @@ def find_saved(clusters: Iterable[OpenCluster], saved_id: str) -> OpenCluster | 
 
 
 def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
-    """Return how to watch a cluster that is opened again. An address alone takes away no name, gateway or login."""
+    """Merge the settings of a cluster that is opened again with its current settings.
+
+    Opening it by address alone preserves its name, other gateways and credentials.
+    """
     wanted = replace(wanted, topics=present.topics)
     if wanted.saved_id:
         return wanted
@@ -325,18 +330,18 @@ def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
 
 def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
     """Apply the settings to the running monitor. Return False if they need a new monitor."""
-    present = replace(opened.config, login_path=config.login_path)  # that may have been learnt since
+    present = replace(opened.config, login_path=config.login_path)  # the path may have been discovered since
     monitor = opened.monitor
     if monitor is None:
         return present == config
     if present.saved_id != config.saved_id or not opened.is_ready.is_set():
-        return False  # the cluster has another history, or this monitor is already being replaced
+        return False  # the cluster uses a different journal, or this monitor is already being replaced
     if monitor.reconfigure(config):
         return True
     if present.named_like(config) != config or monitor.config.unapproved != config.unapproved:
         return False
 
-    # Without a change, a name that a recorder has sent stays.
+    # If nothing changed, keep any name that a recorder has sent.
     if present != config or monitor.config.saved_id != config.saved_id:
         monitor.rename(config)
     return True

@@ -1,7 +1,8 @@
-"""Finds the history of a cluster. Journals, open clusters and commands use the same rule.
+"""Find a cluster's journal by saved ID or address.
 
-Only what the user has chosen counts: the saved cluster, or else the addresses. What a server says never does. A journal
-says in its table `meta` whose history it is, so no file is renamed for this.
+Journals, open clusters and CLI commands share the same matching rule. It relies only on user input (the saved cluster,
+or else the addresses), never on what a server reports. Each journal identifies its cluster in the `meta` table, so
+files never need to be renamed.
 """
 
 import logging
@@ -34,10 +35,10 @@ _log = logging.getLogger(__name__)
 
 
 class ClusterKey(NamedTuple):
-    """What identifies a cluster.
+    """The identity of a cluster, used to match it to a journal.
 
     Attributes:
-        owner: An identifier that `key_of` derives from `SavedCluster.id`; "" if the cluster is not saved.
+        owner: An identifier that `key_of` derives from `SavedCluster.id`, or "" if the cluster is not saved.
         places: The `Address.place` of each of its servers.
     """
 
@@ -58,8 +59,8 @@ def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
     """Return the key that identifies a cluster, for example in `find_history`.
 
     Args:
-        addresses: Texts for `parse_addresses`. Invalid texts are skipped.
-        saved_id: The `SavedCluster.id`; "" if the cluster is not saved.
+        addresses: Strings accepted by `parse_addresses`. Invalid entries are skipped.
+        saved_id: The `SavedCluster.id`, or "" if the cluster is not saved.
     """
     places: set[str] = set()
     for text in addresses:
@@ -69,21 +70,21 @@ def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
 
 
 def _owner(saved_id: str) -> str:
-    # Until 0.4.0, only the name of the file said to which saved cluster it belongs.
+    # Until 0.4.0, only the file name identified a journal's saved cluster.
     return journal_path(_SAVED + saved_id).stem if saved_id else ""
 
 
 @dataclass(frozen=True)
 class History:
-    """The journal of one cluster.
+    """Summary of a cluster's journal file.
 
     Attributes:
-        path: The file.
-        key: Whose history it is, with the addresses of its last run. It is empty if that cannot be read.
-        about: The journal's table `meta`, as far as it can be read.
-        first_ns: When its oldest observation was received; 0 if it has none.
-        last_ns: When its last observation was received; 0 if it has none. With an `error`, when it was last written.
-        error: Why it cannot be read, as sentences with its path; "" if it can.
+        path: The path of the journal.
+        key: The cluster's identity, with the addresses from the last run. Empty if it cannot be read.
+        about: The readable entries of the `meta` table.
+        first_ns: Arrival time of the oldest observation, or 0 if there is none.
+        last_ns: Arrival time of the last observation, or 0 if there is none. If `error` is set, the file's mtime.
+        error: A user-facing message, including the path, if the journal is unreadable. Otherwise "".
     """
 
     path: Path
@@ -95,7 +96,7 @@ class History:
 
 
 def list_histories(folder: Path) -> list[History]:
-    """Return all journals of a folder, also unreadable ones, except those of the demo, the latest first. It blocks."""
+    """List a folder's non-demo journals, including unreadable ones, most recent first. This call blocks."""
     paths = sorted(path for path in folder.glob(f"*{SUFFIX}") if not path.name.startswith(DEMO))
     return sorted(filter(None, map(_read_history, paths)), key=lambda history: -history.last_ns)
 
@@ -128,47 +129,47 @@ def _read_history(path: Path) -> History | None:
 
 
 def find_history(histories: Iterable[History], key: ClusterKey) -> History | None:
-    """Return the history that a cluster continues, of those from `list_histories`; None if it has none.
+    """Return the most recent journal that matches a cluster, or None if there is no match.
 
-    That is the latest one that matches. For a saved cluster, its own wins over one that only has its addresses.
+    `histories` must be ordered as by `list_histories`. A match by saved ID takes precedence over a match by address.
     """
     matching = (history for history in histories if history.key.matches(key) and not is_set_aside(history.path))
     return min(matching, key=lambda history: bool(key.owner) and not history.key.owner, default=None)
 
 
 def choose_history(key: ClusterKey, default: Path) -> History:
-    """Return the history to continue, or else a new one. This reads journals, but creates no file.
+    """Return the cluster's existing journal, or pick a path for a new one. Reads journals but creates no files.
 
     Args:
         key: The cluster.
-        default: The path for a new journal, in the folder that is searched. If another history has this path, a number
+        default: The path for a new journal, in the folder that is searched. If another journal has this path, a number
             is added to the name.
     """
     histories = list_histories(default.parent)
     if (own_history := find_history(histories, key)) is not None:
         return own_history
 
-    # If a file says nothing about its cluster any more, its name does. The writer sets it aside, and tells the user.
+    # If a file's metadata is unreadable, match it by name. The writer will rename it and notify the user.
     taken_paths = {history.path for history in histories if any(history.key) or not history.error}
     paths = chain([default], (default.with_stem(f"{default.stem}_{number}") for number in count(2)))
     return History(next(path for path in paths if path not in taken_paths), key, {})
 
 
 def read_last_seen(path: Path) -> LastSeen | None:
-    """Return what a journal last knew about its real cluster; None if it knows nothing, or cannot be read."""
+    """Return the last known state of a journal's non-simulated cluster, or None if it is missing or unreadable."""
     with suppress(RecordingError), opened(path) as reader:
         return next(filter(None, map(last_seen_in, run_ends(reader, reversed(reader.runs())))), None)
     return None
 
 
 def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
-    """Delete old data from the histories that are not being recorded. Call this in a thread.
+    """Delete old data from journals that are not being recorded. Call this in a thread.
 
-    The system's clock may be wrong. So a date counts only after an hour was recorded with it, and not while servers
-    disagree with it. A journal that cannot be changed is logged and skipped.
+    Because the system clock may be wrong, a date is trusted only once an hour of data has been recorded with it, and
+    not while the servers disagree with it. A journal that cannot be changed is logged and skipped.
 
     Args:
-        folder: The folder of the journals.
+        folder: The journal folder.
         now_ns: The current time.
         age_s: The age above which data is deleted.
     """
@@ -193,7 +194,7 @@ def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
 
 
 def _without_overlaps(spans: Iterable[RunPart]) -> list[RunPart]:
-    """Return the spans in order, so that a minute counts once, however many clusters were recorded in it."""
+    """Sort the spans and trim overlaps, so that time recorded for several clusters at once is counted only once."""
     merged: list[RunPart] = []
     for span in sorted(spans):
         end_ns = merged[-1].end_ns if merged else span.begin_ns

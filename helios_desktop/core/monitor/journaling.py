@@ -1,4 +1,4 @@
-"""Watches a cluster and records it into its journal, as the window and the gateway do."""
+"""Run a monitor with a journal attached, and manage its files. Used by the GUI and the gateway."""
 
 import asyncio
 import os
@@ -34,16 +34,16 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import in_background
 
 KEPT_DEMOS: Final = 3
-"""This many journals of earlier demo clusters are kept."""
+"""Number of old demo journals to keep."""
 LOCK_POLL_S: Final = 1.0
-"""The monitor checks this often whether another process still records the cluster."""
+"""Interval for checking whether another process is still recording the cluster."""
 
 
 def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
     """Return the `RunInfo` for a `JournalAppender` that records a cluster.
 
     Args:
-        config: The cluster. If it has a `past`, the run starts when that past begins.
+        config: The cluster. If it has seed history, the run starts with that history.
         now_ns: The current time, at which the run starts otherwise.
     """
     about = _names(config)
@@ -65,16 +65,16 @@ async def watch(
     limits: Callable[[], RetentionLimits] = RetentionLimits,
     refused: RefusedPasswords | None = None,
 ) -> None:
-    """Watch a cluster and record it into `folder`, until cancelled.
+    """Monitor a cluster and record it to a journal in `folder` until cancelled.
 
     Args:
         config: The cluster.
-        folder: The folder of the journals. An existing history of the cluster is continued.
-        now_ns: Returns the system's time.
-        on_monitor: Is called with each new monitor: at the start, and when another process releases the journal.
-        on_message: Is called with a sentence for the user if another process is recording the cluster.
-        limits: Returns the current retention limits. The writer's thread calls it.
-        refused: The refused passwords that all monitors of the program share; None not to share them.
+        folder: The journal folder. If the cluster already has a journal, it is appended to.
+        now_ns: Returns the system time.
+        on_monitor: Called with each new monitor: at the start, and when another process releases the journal.
+        on_message: Called with a user-facing message if another process is recording the cluster.
+        limits: Returns the current retention limits. Called from the writer thread.
+        refused: The rejected passwords shared by all monitors, or None to track them separately.
     """
     refused = refused or RefusedPasswords()
     if _is_own_demo(config):
@@ -127,7 +127,7 @@ async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None]) -> No
 
 def _history_of(config: ClusterConfig, default: Path) -> History:
     key = key_of(config)
-    # Each demo is a new cluster. A recorder's clusters are named in its configuration, and other recorders agree.
+    # Each demo is a new cluster. A recorder's clusters are identified by configured names, which other recorders share.
     if _is_own_demo(config) or config.is_unattended:
         return History(default, key, {})
     if config.former_addresses:
@@ -138,18 +138,21 @@ def _history_of(config: ClusterConfig, default: Path) -> History:
 
 
 def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
-    """Return the facts for the journal's `meta`. A saved cluster keeps its name if it is opened by an address."""
+    """Return the journal's `meta` entries. A saved cluster keeps its name even when it is opened by address."""
     key = key_of(config)
     if history.key.owner and history.key.owner != key.owner:
         return {name: text for name, text in history.about.items() if name != CLOCK_DIFFERS}
 
-    # Without places, no window takes over the journal of a recorder, or applies its own retention to it.
+    # Omit the places so that the GUI never takes over a recorder's journal or applies its own retention to it.
     places = () if config.is_unattended and key.owner else key.places
     return _names(config) | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
 
 
 def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:
-    """Store added addresses, and whether the servers disagree with this machine's date, which retention must know."""
+    """Keep the journal's metadata in sync with the monitor.
+
+    This records added addresses, and whether the servers' date differs from the local date, which retention relies on.
+    """
     config = monitor.config
     stored_differs: bool | None = None
 
@@ -173,7 +176,7 @@ def _keep_described(monitor: Monitor, appender: JournalAppender, history: Histor
 
 
 def _smallest_clock_offset_ns(monitor: Monitor) -> int | None:
-    """Return how far the closest clock of a real server is from this machine's; None if no offset is known."""
+    """Return the smallest absolute clock offset of any non-simulated server, or None if no offset is known."""
     observers = (observer for observer in monitor.state.observers.values() if not observer.freshness.is_stale)
     offsets_ns = (observer.traffic.clock_offset_ns for observer in observers if not observer.is_simulated)
     return min((abs(offset_ns) for offset_ns in offsets_ns if offset_ns is not None), default=None)
@@ -186,13 +189,13 @@ async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:
 
 
 def journal_of(config: ClusterConfig, folder: Path, now_ns: EpochNs = 0) -> Path:
-    """Return the path for the first journal of a cluster: by the id of a saved cluster, or else by its first address.
+    """Return a cluster's default journal path, derived from its saved ID or else its first address.
 
     Args:
         config: The cluster.
-        folder: The folder of the journals.
-        now_ns: The current time. Only the demo needs it: each start is another cluster, so its journal is named by the
-            time.
+        folder: The journal folder.
+        now_ns: The current time. Only the demo needs it: each launch creates a new cluster, so its journal name
+            includes a timestamp.
     """
     if config.saved_id:
         return folder / f"{key_of(config).owner}{SUFFIX}"
@@ -201,12 +204,12 @@ def journal_of(config: ClusterConfig, folder: Path, now_ns: EpochNs = 0) -> Path
         return journal_path(f"{DEMO}-{start}-{config.address.port}", folder)
 
     names = [f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in config.addresses]
-    old_path = journal_path("+".join(names), folder)  # as 0.3.0 named it
+    old_path = journal_path("+".join(names), folder)  # the naming scheme used by 0.3.0
     return old_path if os.path.lexists(old_path) else journal_path(names[0], folder)
 
 
 def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:
-    """Return the path of a cluster's log of delivered alerts, below the journals' `folder`; None for the demo."""
+    """Return the path of a cluster's alert delivery log inside the journal folder, or None for the demo."""
     return None if _is_own_demo(config) else folder / "alerts" / f"{journal_of(config, folder).stem}.json"
 
 

@@ -1,6 +1,7 @@
-"""Remembers where the members of a cluster were found, so that it can be watched while its own addresses fail.
+"""Cache discovered member addresses on disk, as a fallback for when a cluster's configured addresses are down.
 
-Each cluster has a small file beside the journals. Commands have no journal, and a journal's retention is short.
+Each cluster has a small file next to the journals. The journal itself is not used, because CLI commands have none and
+its retention period is short.
 """
 
 import asyncio
@@ -28,33 +29,33 @@ from helios_system.root_safety import check_trusted
 
 _MAX_BYTES: Final = 1024 * 1024
 _SOCKET_STARTS: Final = ("/", "@")
-"""The relative path of a socket can look like a host and a port."""
+"""Prefixes of absolute and abstract socket paths. A relative socket path can be mistaken for host:port."""
 _Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
-"""The members by observer name. A name has no scheme, so a file cannot turn off TLS or choose another source."""
+"""Members keyed by observer name. Names have no scheme, so the file cannot disable TLS or select another source."""
 
 _log = logging.getLogger(__name__)
 
 
 class KnownMembers:
-    """The members that have responded at addresses that are not in the configuration.
+    """Persistent cache of members that have responded at addresses other than the configured ones.
 
     The constructor reads the file. Changes are written only while `keep_saved` runs.
 
     Args:
         config: The cluster. Its ID, addresses and username select the file.
-        folder: The folder of the journals. The file is in its subfolder `members`.
+        folder: The journal folder. The file is stored in its `members` subfolder.
     """
 
     def __init__(self, config: ClusterConfig, folder: Path) -> None:
         self._config = config
-        # With another address or user, it can be another cluster, and the password is not meant for the earlier one.
+        # A different address or user may mean a different cluster, whose password must not be sent to the old members.
         key = repr((config.saved_id, sorted(map(str, config.addresses)), config.credentials.username))
         self._path = folder / "members" / f"{hashlib.sha256(key.encode()).hexdigest()[:32]}.json"
         self._members = _read(self._path)
         self._has_changed = asyncio.Event()
 
     def addresses(self) -> Mapping[Address, Identity]:
-        """Return which member was at each address. Invalid addresses are left out."""
+        """Return the identity of the member last seen at each address, skipping invalid addresses."""
         found = {}
         for name, identity in self._members.items():
             model = self._model_for(name)
@@ -67,17 +68,17 @@ class KnownMembers:
         return found
 
     def _model_for(self, name: str) -> Address:
-        """Return an address with the scheme and the user that the member with this name was reached with."""
+        """Return a template address with the scheme and user that were used to reach the named member."""
         addresses = self._config.addresses
         same_server = (address for address in addresses if name.startswith(f"{address.host_and_port}/"))
         model = next(chain(same_server, (address for address in addresses if not address.is_ssh), addresses))
-        # A member that is reached at a socket can list others with a host and a port.
+        # A member reached through a Unix socket may list its peers by host and port.
         if model.is_socket and model.host.startswith(_SOCKET_STARTS) and not name.startswith(_SOCKET_STARTS):
             return replace(model, is_socket=False)
         return model
 
     def update(self, state: ClusterState) -> None:
-        """Remember the members that respond, and forget those that were removed, or belong to another cluster."""
+        """Add responding members, and drop members that were removed or belong to another cluster."""
         present = {}
         for observer in state.observers.values():
             if observer.freshness.is_stale or not observer.report.cluster_id:
@@ -110,7 +111,7 @@ class KnownMembers:
 
 def _read(path: Path) -> dict[str, Identity]:
     try:
-        check_trusted(path)  # it decides where a password is sent
+        check_trusted(path)  # the file determines where passwords are sent
         if not path.is_file():
             return {}
         with path.open("rb") as file:

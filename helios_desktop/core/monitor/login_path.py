@@ -1,4 +1,4 @@
-"""Remembers at which path the gateway of a saved cluster accepts logins."""
+"""Remember the URL path at which a saved cluster's gateway accepts logins."""
 
 import contextlib
 

@@ -1,4 +1,4 @@
-"""The sessions of one monitor: one per address, and one per member that is found, each within its limits."""
+"""Manage a monitor's rate-limited sessions: one per configured address and one per discovered member."""
 
 import asyncio
 import dataclasses
@@ -48,13 +48,13 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name, keep_running, run_until_first_end
 
 READ_CREDENTIALS_NS: Final = 5 * NS
-"""While a session is rejected, it checks for new credentials this often."""
+"""Interval for checking for new credentials while a session is rejected."""
 
 _log = logging.getLogger(__name__)
 
 
 class SessionOwner(Protocol):
-    """What sessions need to know about their `Monitor`."""
+    """The subset of the `Monitor` interface that `MemberSessions` uses."""
 
     config: ClusterConfig
     poll_rate: PollRate
@@ -65,7 +65,7 @@ class SessionOwner(Protocol):
 
     @property
     def is_relayed(self) -> bool:
-        """Whether the monitor gets its observations from another process that watches the cluster."""
+        """Whether the monitor's observations are relayed by another process."""
 
 
 class _Target(NamedTuple):
@@ -78,16 +78,16 @@ class _Target(NamedTuple):
 
 
 class MemberSessions:
-    """Starts, replaces and stops the sessions of one monitor.
+    """Supervisor that starts, replaces and stops a monitor's sessions.
 
     Args:
         owner: The monitor.
-        steady_ns: Returns the time, by a clock that is never set.
+        steady_ns: A monotonic clock.
         rng: The source of jitter for retries.
-        phase_ns: Sessions poll this long after each multiple of their period.
+        phase_ns: The offset of each poll within its polling period.
         refused: The passwords that must not be sent again.
-        on_observation: Is called with each observation of each session.
-        on_relayed: Is called with each message of a gateway that passes on its own observations.
+        on_observation: Called with every observation from any session.
+        on_relayed: Called with each message from a relaying gateway.
 
     Attributes:
         by_name: The current sessions, by observer name.
@@ -119,19 +119,23 @@ class MemberSessions:
         self._superseded = WeakSet[SourceSession]()
         """Closing sessions whose last observations must not overwrite the state of their successors."""
         self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
-        """The first exception that an observation of a session raises, or None if the session has sent too much."""
-        self._limiters: dict[str, FixedWindowLimiter] = {}
-        """How many bytes each session can add to the journal."""
+        """Futures that end each session.
 
-        # Members that the user has not named
+        The result is the first exception raised by applying one of the session's observations, or None if the session
+        exceeded its rate limit.
+        """
+        self._limiters: dict[str, FixedWindowLimiter] = {}
+        """Per-session rate limiters for bytes added to the journal."""
+
+        # Discovered members
         self._new_sessions = FixedWindowLimiter(NEW_SESSIONS_PER_MINUTE)
         self._has_too_many_members = False
         self._tries = FixedWindowLimiter(TRIES_PER_MINUTE)
         self._discovered: dict[str, str] = {}
-        """The members that a source has discovered, by session. An address may have belonged to another member."""
+        """Discovered members, keyed by session name. An address may previously have belonged to another member."""
         self._may_recall = True
         self._recalled: dict[str, Identity] = {}
-        """The sessions with members that were found before this start, until a member list confirms them."""
+        """Members cached from an earlier launch and not yet confirmed by a member list, keyed by session name."""
 
         # Rejected sessions
         self._retries = Retries(has_user=not owner.config.is_unattended)
@@ -140,7 +144,7 @@ class MemberSessions:
 
     @property
     def gateways(self) -> dict[str, GatewaySession]:
-        """The sessions with gateways, by name."""
+        """The gateway sessions, keyed by name."""
         return {name: session for name, session in self.by_name.items() if isinstance(session, GatewaySession)}
 
     def start(self, group: asyncio.TaskGroup) -> None:
@@ -164,14 +168,14 @@ class MemberSessions:
     # Retries
 
     def reconnect_to(self, node: str) -> None:
-        """End the backoff of each session with this node. Call it when another node reports that it is back."""
+        """Skip the backoff for all sessions to a node. Call this when another node reports that it is back."""
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
             if observer is not None and observer.node == node and observer.connection.phase is Phase.BACKOFF:
                 session.skip_backoff()
 
     def retry_missing(self) -> None:
-        """End the backoff of the gateways that are `due_for_retry`. Call it once per second."""
+        """Skip the backoff for gateways that are `due_for_retry`. Call it once per second."""
         for name in due_for_retry(self._owner.state):
             if name in self.by_name:
                 self.by_name[name].skip_backoff()
@@ -202,7 +206,7 @@ class MemberSessions:
             self._credentials_task = self._group.create_task(self._use_new_credentials(), name="credentials")
 
     async def _use_new_credentials(self) -> None:
-        """Read the credentials again, and replace the rejected sessions that have other ones."""
+        """Reload the credentials and replace any rejected sessions that use outdated credentials."""
         read = self._owner.config.read_credentials
         credentials = None if read is None else await read()
         # An edit during the read takes precedence.
@@ -219,7 +223,7 @@ class MemberSessions:
     # Changed settings
 
     def replace_outdated(self, names: Iterable[str]) -> None:
-        """Replace the sessions with these names if their address, credentials or TLS settings have changed."""
+        """Replace the named sessions if their address, credentials or TLS settings have changed."""
         addresses = {address.name: address for address in self._owner.config.addresses}
         for name in sorted(names):
             target = self._targets[name]
@@ -237,7 +241,7 @@ class MemberSessions:
         self._announce(name, ConnectionChange(Phase.CLOSED, Cause.ADDRESS_REMOVED, source=source))
 
     def _target(self, address: Address, node: str | None) -> _Target:
-        # The login path is only a hint, which the sessions themselves have learned.
+        # Ignore the login path, which is only a hint that the sessions discovered themselves.
         config = dataclasses.replace(self._owner.config, login_path="")
         endpoint = config.endpoint(address) if config.is_approved(address) else None
         return _Target(address, node, config.credentials, endpoint)
@@ -249,7 +253,7 @@ class MemberSessions:
     # Starting and ending one session
 
     def fail(self, observation: Observation, error: Exception) -> bool:
-        """Restart the session that made `observation`, because applying the observation raised `error`.
+        """Restart the session that produced `observation`, because applying the observation raised `error`.
 
         Returns:
             False if the observation was relayed or belongs to no session. The caller must then handle the error.
@@ -264,7 +268,7 @@ class MemberSessions:
     def spend(self, applied: Sequence[RecordedObservation]) -> None:
         """Charge the journal bytes of newly applied observations to their sessions. Call it after each batch.
 
-        A session that exceeds its `FixedWindowLimiter` of bytes per minute is ended.
+        A session that exceeds its per-minute byte limit is disconnected.
         """
         now_ns = self._steady_ns()
         # A relayed monitor has only one session, which is charged for all observers.
@@ -276,7 +280,7 @@ class MemberSessions:
                 self._session_ends[name].set_result(None)
 
     def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
-        """Run a session. If it raises an exception or sends too much, a new one replaces it after a pause."""
+        """Start a session that is restarted after a delay if it raises an exception or exceeds its rate limit."""
         session = self._open_session(name, address, node)
         self.by_name[name] = session
 
@@ -307,7 +311,7 @@ class MemberSessions:
             if self.by_name.get(name) is not session:
                 return
 
-            # The session is replaced before the pause, so that the new one gets what the user asks for meanwhile.
+            # Replace the session before the delay, so that user requests made in the meantime reach the new session.
             session = self._open_session(name, address, node)
             self.by_name[name] = session
             self._announce(name, replace(change, source=address.source))
@@ -357,7 +361,10 @@ class MemberSessions:
     # Following the member list
 
     def _may_start_session(self, name: str) -> bool:
-        """Return whether the limits allow a session for a listed member, and count it. A refusal is not final."""
+        """Return whether the limits allow a new session for a discovered member, and count the attempt.
+
+        A refused member can be retried later.
+        """
         if len(self.by_name) >= len(self._owner.config.addresses) + MAX_FOUND_SESSIONS:
             if not self._has_too_many_members:
                 _log.warning("only %d members are connected to without being named", MAX_FOUND_SESSIONS)
@@ -374,7 +381,7 @@ class MemberSessions:
 
     @property
     def _follows_members(self) -> bool:
-        """Whether one address serves all members with `?node=`, as a gateway does that simulates its cluster."""
+        """Whether a single address serves all members through `?node=`, as a gateway with a simulated cluster does."""
         is_one_gateway = len(self._owner.config.addresses) == 1 and not self._owner.is_relayed
         return self._owner.config.follows_members or (is_one_gateway and self._owner.state.is_simulated)
 
@@ -387,7 +394,7 @@ class MemberSessions:
         if not members or self._group is None or not self._follows_members:
             return
 
-        # A session without `?node=` stays, and observes the gateway's default node.
+        # Keep any session without `?node=`, which observes the gateway's default node.
         configured_names = {address.name for address in self._owner.config.addresses}
         observers = self._owner.state.observers
         default_nodes = {observer.node for name, observer in observers.items() if name in configured_names}
@@ -399,7 +406,7 @@ class MemberSessions:
             self.stop(removed_member)
 
     def _watch_members(self, members: Mapping[str, Address]) -> None:
-        """Open a session for each new member that a source has found, and stop those of removed members."""
+        """Open sessions for newly discovered members, and stop the sessions of removed members."""
         if self._group is None:
             return
         self._end_recall()
@@ -424,7 +431,7 @@ class MemberSessions:
         return None if observer is None else observer.node
 
     def _has_moved(self, name: str, address: Address | None) -> bool:
-        """Return whether a discovered address does not lead to its member, and a list has one that was never tried."""
+        """Return whether a member is no longer at its discovered address and `address` is an untried alternative."""
         observer = self._owner.state.observers.get(name)
         if observer is None or name not in self._discovered:
             return False
@@ -433,9 +440,9 @@ class MemberSessions:
         return observer.is_down or observer.node not in {None, self._discovered[name]}
 
     def recall_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
-        """Connect to the members remembered from earlier runs, once, if all configured addresses are down.
+        """Fall back to the cached member addresses if all configured addresses are down. Happens at most once.
 
-        A configured address that responds decides which cluster this is, since it can lead to another cluster by now.
+        A responding configured address takes precedence, because it may now point to a different cluster.
 
         Args:
             known: The remembered members.
@@ -455,7 +462,7 @@ class MemberSessions:
                     self._start_session(self._group, address.name, address, None)
 
     def _end_recall(self) -> None:
-        """Stop the sessions with earlier addresses that have failed. The present member list has the right ones."""
+        """Stop failed sessions to cached addresses, now that a current member list is available."""
         self._may_recall = False
         for name in tuple(self._recalled):
             observer = self._owner.state.observers.get(name)
@@ -473,7 +480,7 @@ class MemberSessions:
         """Set each gateway session's polling to `messages_to_poll`. Call it with `Monitor.now_ns` at each tick."""
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
-            # Finding that a session lacks a protocol is slow, and this runs at each tick.
+            # Check `has_topics` first: a failing protocol `isinstance` check is slow, and this runs on every tick.
             if observer is not None and observer.capabilities.has_topics and isinstance(session, GatewaySession):
                 session.poll(messages_to_poll(self._owner.state, observer, now_ns), histograms_of(observer))
 
@@ -489,11 +496,11 @@ def _new_session(config: ClusterConfig, address: Address, options: SessionOption
 
 
 def internal_error(error: Exception, now_ns: EpochNs, pause_s: float) -> ConnectionChange:
-    """Return the backoff of a connection that an unexpected exception has ended.
+    """Build the backoff `ConnectionChange` for a session that crashed with an unexpected exception.
 
     Args:
         error: The exception, which is named in the detail.
-        now_ns: The current time, by the sessions' steady clock (`make_clock`).
+        now_ns: The current time on the sessions' monotonic clock (`make_clock`).
         pause_s: The time until the next attempt.
     """
     return ConnectionChange(

@@ -1,14 +1,14 @@
-"""Watches one cluster: connects to its gateways, and keeps what is known about it up to date.
+"""Monitor a single cluster: connect to its servers and keep its state up to date.
 
-The path of an observation:
+Each observation passes through these stages:
 
-1. A `SourceSession` per server (`MemberSessions`) observes messages, REST responses and changes of its connection.
-2. The `Feed` decides what is applied: these observations, or those that a gateway passes on (`feeds.py`).
-3. `ClusterProjection` folds it into the state, the event log and the series.
-4. `ProjectionWriter` records it.
-5. `Monitor` passes it to its listeners, such as the window.
+1. One `SourceSession` per server (see `MemberSessions`) observes messages, REST responses and connection changes.
+2. The `Feed` selects either these local observations or the ones relayed by a gateway (see `feeds.py`).
+3. `ClusterProjection` applies the observation to the state, the event log and the time series.
+4. `ProjectionWriter` writes it to the journal.
+5. `Monitor` passes it to its listeners, such as the GUI.
 
-Once a second, `messages_to_poll` decides which data a session must request. A process can have any number of
+Once a second, `messages_to_poll` determines which data each session must request. A process may run any number of
 monitors, and nothing here depends on the user interface.
 """
 
@@ -62,30 +62,30 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
-"""A tick comes this long after the sessions have polled, when the responses have arrived."""
+"""Delay between polling and the next tick, which gives the responses time to arrive."""
 _SYSTEM_RANDOM: Final = random.SystemRandom()
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 _PAST_SLICE: Final = 24
-"""This many observations of the past are applied at once. They take about as long as one frame of the window."""
+"""Number of seed history observations per batch. Applying a batch takes about as long as one GUI frame."""
 _PROBE_S: Final = 0.1
 _STALL_NS: Final = NS
-"""The event loop counts as stalled if a sleep of `_PROBE_S` takes this long."""
+"""Actual duration of a `_PROBE_S` sleep at which the event loop is considered stalled."""
 HISTORY_NS: Final = 86_400 * NS
-"""What a gateway has recorded is fetched this far back."""
+"""Length of history to backfill from a gateway."""
 RECENT_NS: Final = 900 * NS
-"""The graphs go this far back for a gateway's new client; older values are in the history."""
+"""Length of graph data kept in memory for a gateway's new clients. Older values are in the recorded history."""
 _JOURNALED_BYTES: Final = 4 * 1024 * 1024
 """Memory budget of the event log if older events can be read from the journal."""
 _RECENT_BYTES: Final = 2 * 1024 * 1024
 _RECENT_EVENTS: Final = 2_000
-"""`keeps_recent_only` keeps this many events, so that a later message can still complete an earlier event."""
+"""Event log capacity with `keeps_recent_only`. Allows a later message to still complete an earlier event."""
 
 
 HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]
-"""Completes a journal. The last argument is called whenever it has older data than before.
+"""Coroutine function that backfills a journal, calling its last argument whenever older data has been added.
 
-Raises `CallError`, `RecordingError`, and `sqlite3.Error` or OSError.
+Raises `CallError`, `RecordingError`, `sqlite3.Error` or `OSError`.
 """
 
 _log = logging.getLogger(__name__)
@@ -101,28 +101,28 @@ def _make_event_log(config: ClusterConfig, appender: JournalAppender | None) -> 
 
 
 class Monitor:
-    """Watches one cluster while `run` runs, and records it if it has an appender.
+    """Live monitor for a single cluster, with optional recording to a journal.
 
-    All methods must be called on the event loop of `run`.
+    Await `run` to start monitoring. All methods must be called on the same event loop as `run`.
 
     Args:
-        config: How to connect.
-        now_ns: Returns the time by a clock that is never set (`make_clock`), for timeouts.
+        config: The connection settings.
+        now_ns: A monotonic clock (see `make_clock`), used for timeouts.
         rng: The source of jitter for polls and retries.
-        appender: The open journal, which `close_recording` closes; None to record nothing.
-        refused: The refused passwords that all monitors of the program share; None not to share them.
-        wall_ns: Returns the system's time, which is checked once per second; None to use `now_ns`.
-        fetch_history: Adds to the recording what a gateway has recorded before; None to fetch nothing.
-        folder: The folder of the journals, in which discovered members are remembered; None to remember nothing.
-        last_seen: What the last run in the journal saw, if anything. Changes since then become events.
+        appender: The open journal, which `close_recording` closes, or None to disable recording.
+        refused: The rejected passwords shared by all monitors, or None to track them separately.
+        wall_ns: The system clock, which is checked once per second. Defaults to `now_ns`.
+        fetch_history: Backfills the journal with a gateway's recorded history. None disables backfill.
+        folder: The journal folder, where discovered members are cached. None disables the cache.
+        last_seen: The last known state from the journal's previous run, if any. Changes since then become events.
 
     Attributes:
-        config: How to connect, with the current topics. A gateway that relays can add the name and label of its
-            cluster.
-        clock: Converts the steady time to the time that is shown and recorded.
-        poll_rate: How often its sessions poll.
-        doubt: The latest event that says that this may be another cluster; None if there was none.
-        feed: Where its observations come from. The feeds replace each other.
+        config: The connection settings, including the current topics. A relaying gateway may fill in the cluster's name
+            and label.
+        clock: Converts monotonic time to the time that is displayed and recorded.
+        poll_rate: The sessions' polling rate.
+        doubt: The latest event suggesting that this is a different cluster, if any.
+        feed: The active source of observations. A feed may replace itself with another.
     """
 
     def __init__(
@@ -138,7 +138,7 @@ class Monitor:
         folder: Path | None = None,
         last_seen: LastSeen | None = None,
     ) -> None:
-        """Prepare a monitor; `run` connects."""
+        """Initialize the monitor without connecting."""
         self.doubt: Event | None = None
         self._last_seen = last_seen if config.past is None else None
         self.config = config
@@ -154,7 +154,7 @@ class Monitor:
         self._projection = ClusterProjection(ClusterState(now_ns=started_ns), log, SeriesStore())
         self._journal = None if appender is None else ProjectionWriter(appender, self._projection)
 
-        # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
+        # Stagger polling: if a process polled all of its clusters at once, they would all appear to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS)
         self._known_members: KnownMembers | None = None
         if folder is not None and _connects_to_members(config):
@@ -169,7 +169,10 @@ class Monitor:
             on_relayed=self._on_relayed,
         )
         self._past_observers: set[str] = set()
-        """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
+        """Observers from the seed history whose live session is still connecting.
+
+        The handover is silent unless the connection fails.
+        """
 
         self._group: asyncio.TaskGroup | None = None
         self._failure_task: asyncio.Task[None] | None = None
@@ -177,14 +180,14 @@ class Monitor:
         self._history_fetcher = fetch_history
         self._history_task: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
-        """When the gateway's checkpoint arrived, if its recording of the time before was not fetched yet."""
+        """Time of the gateway's checkpoint if the history before it has yet to be fetched, otherwise 0."""
 
         self._listeners: list[Listener] = []
         self._jump_listeners: list[Callable[[], None]] = []
         self._topic_listeners: list[Callable[[], None]] = []
 
     def now_ns(self) -> EpochNs:
-        """Return the current time. Corrections of the system's clock apply from the next tick."""
+        """Return the current time. System clock corrections take effect on the next tick."""
         return self.clock.now_ns()
 
     @property
@@ -194,27 +197,27 @@ class Monitor:
 
     @property
     def log(self) -> EventLog:
-        """Return the latest events."""
+        """The most recent events."""
         return self._projection.log
 
     @property
     def series(self) -> SeriesStore:
-        """Return the time series in memory, from which the graphs are drawn. See also `listen_to_jumps`."""
+        """The in-memory time series used for graphs. See also `listen_to_jumps`."""
         return self._projection.series
 
     @property
     def recording_path(self) -> Path | None:
-        """Return the journal; None if nothing is recorded."""
+        """The journal's path, or None if nothing is being recorded."""
         return None if self._journal is None else self._journal.appender.path
 
     @property
     def recording(self) -> RecordingStatus | None:
-        """Return the status of the recording; None if there is none."""
+        """The journal's write status, or None if nothing is being recorded."""
         return None if self._journal is None else self._journal.appender.status
 
     @property
     def knows_members(self) -> bool:
-        """Whether members that were discovered through the configured addresses are remembered.
+        """Whether any members previously discovered through the configured addresses are cached.
 
         If so, the addresses have worked before, and a failed connection suggests an outage instead of a typo.
         """
@@ -225,10 +228,10 @@ class Monitor:
         return checkpoint_of(self._projection, {})
 
     async def apply_seed_history(self) -> None:
-        """Apply and record `config.past`, the earlier observations from the demo, if there are any.
+        """Apply and record the demo's seed history (`config.past`), if there is any.
 
-        The event loop runs between batches. Listeners are not called, so the past raises no alert. `run` does this
-        itself; call it earlier only to have the state before connecting.
+        Yields to the event loop between batches. Listeners are not called, so the history triggers no alerts. `run`
+        does this automatically; call it earlier only if the state is needed before connecting.
         """
         if self.config.past is not None:
             await self._apply_past(self.config.past.catch_up())
@@ -236,7 +239,7 @@ class Monitor:
     async def _finish_past(self, past: SeedHistory) -> None:
         """Extend the demo's history until the event loop is responsive, then switch to real time.
 
-        On a slow machine, the window's first frames block the loop for many seconds. In real time, that would be
+        On a slow machine, the GUI's first frames block the loop for many seconds. In real time, that would be
         recorded as a gap.
         """
         is_stalled = True
@@ -268,7 +271,7 @@ class Monitor:
 
         async with asyncio.TaskGroup() as group:
             self._group = group
-            # The past can be from another machine, whose clock may be ahead.
+            # The seed history may come from another machine whose clock is ahead.
             self.clock.shift_ns += max(0, self.state.now_ns - self.now_ns())
             try:
                 if self._last_seen is not None:
@@ -289,7 +292,7 @@ class Monitor:
                     self._sessions.poll(self.now_ns())
                     self._follow_throttle()
             finally:
-                # A task group that ends accepts no more tasks, but frames may still arrive.
+                # An exiting task group accepts no new tasks, but frames may still arrive.
                 self._group = None
                 self._sessions.start_no_more()
 
@@ -297,7 +300,7 @@ class Monitor:
         throttle = self.config.throttle
         if throttle is None:
             return
-        # Unknown health is no trouble: overload itself causes it, and more polls would add to that.
+        # Treat unknown health as stable: overload itself can cause it, and polling faster would add to the load.
         self.poll_rate.follow(throttle.level, self.clock.steady_ns(), is_stable=not self.state.open_incidents)
         if self._journal is not None:
             self._journal.appender.set_overloaded(is_overloaded=throttle.level > 0)
@@ -308,9 +311,9 @@ class Monitor:
         return lambda: self._listeners.remove(listener)
 
     def listen_to_jumps(self, listener: Callable[[], None]) -> Callable[[], None]:
-        """Call `listener` when `log` and `series` were replaced, or the journal has older events than before.
+        """Call `listener` when `log` and `series` are replaced, or older events are added to the journal.
 
-        Return a function that stops this.
+        Returns a function that removes the listener.
         """
         self._jump_listeners.append(listener)
         return lambda: self._jump_listeners.remove(listener)
@@ -319,12 +322,12 @@ class Monitor:
 
     @property
     def is_relayed(self) -> bool:
-        """Whether another process observes the cluster and passes on everything, so that `subscribe` has no effect."""
+        """Whether observations are relayed by another process, in which case `subscribe` has no effect."""
         return isinstance(self.feed, RelayedFeed)
 
     @property
     def topics(self) -> frozenset[Topic]:
-        """The current subscription."""
+        """The currently subscribed topics."""
         return self.config.topics
 
     def listen_to_topics(self, listener: Callable[[], None]) -> None:
@@ -340,7 +343,7 @@ class Monitor:
             listener()
 
     def rename(self, config: ClusterConfig) -> None:
-        """Adopt the name, the label and the saved ID of `config`. All connections stay."""
+        """Copy the name, label and saved ID from `config` without affecting any connection."""
         self.config = dataclasses.replace(self.config.named_like(config), saved_id=config.saved_id)
 
     @property
@@ -377,7 +380,7 @@ class Monitor:
         return True
 
     def reconnect_now(self) -> None:
-        """Connect now: skip a backoff, and retry what was rejected."""
+        """Reconnect immediately, skipping any backoff and retrying rejected connections."""
         for session in self._sessions.by_name.values():
             session.reconnect_now()
 
@@ -388,14 +391,14 @@ class Monitor:
 
     @property
     def can_compare_data(self) -> bool:
-        """Return whether `compare_data` works with this source."""
+        """Whether the cluster's source supports `compare_data`."""
         return _connects_to_members(self.config)
 
     async def compare_data(self) -> ComparisonResult:
-        """Request the hash of the data from one member at a time, and compare the hashes.
+        """Request a data hash from each member in turn, and compare the hashes.
 
         Each member reads its whole database, which can take minutes, and does so again to confirm a difference.
-        A failed request raises nothing: its member is listed in `not_compared`. Check `can_compare_data` first.
+        A failed request does not raise: its member is listed in `not_compared`. Check `can_compare_data` first.
         """
         sessions = {}
         observers = observers_by_node(self.state.observers.values())
@@ -408,7 +411,7 @@ class Monitor:
     # Observations
 
     def _on_observation(self, observation: Observation) -> None:
-        """Give an observation of this process, with its time by the steady clock, to the feed."""
+        """Pass a local observation to the feed, converting its timestamp from the monotonic clock."""
         if observation.kind is Kind.CONNECTION:
             observation = self._sessions.on_connection(observation)
             if observation.observer in self._past_observers and connection_change(observation).phase in _CONNECTING:
@@ -426,7 +429,7 @@ class Monitor:
         self.feed.on_relayed(message)
 
     def cut_off(self, name: str, change: ConnectionChange) -> None:
-        """Mark every connection as failed, for a monitor that cannot watch its cluster at present.
+        """Mark every connection as failed, because the cluster cannot currently be monitored.
 
         A later `run` only advances the time, and does not connect.
 
@@ -441,12 +444,12 @@ class Monitor:
         """Make `run` fail with an error that affects more than one session. Raise it here if `run` is not running."""
         if self._group is None:
             raise error
-        # After the first error the group shuts down, and accepts no task for another one.
+        # The group shuts down after the first error and accepts no further tasks.
         if self._failure_task is None:
             self._failure_task = self._group.create_task(_raise(error))
 
     def _fold(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
-        """Fold observations. An observation that raises an exception is left out, if its session can be restarted."""
+        """Apply observations to the projection, skipping any that raise if their session can be restarted."""
         batch: list[RecordedObservation] = []
         for observation in observations:
             try:
@@ -472,7 +475,7 @@ class Monitor:
         try:
             if self._journal is not None and not self.feed.is_cut_off:
                 self._journal.record(batch)
-            for listener in tuple(self._listeners):  # a listener may be removed meanwhile
+            for listener in tuple(self._listeners):  # listeners may be removed during iteration
                 for recorded in batch:
                     listener(recorded.observation, recorded.events)
         except Exception as error:  # noqa: BLE001 - `run` raises it
@@ -495,16 +498,16 @@ class Monitor:
                     self.doubt = event
 
     def _drop_old_samples(self) -> None:
-        """Keep the recent samples of the graphs, and those that the next checkpoint has to record."""
+        """Evict old graph samples, keeping any that the next checkpoint still has to record."""
         since_ns = self.state.now_ns - RECENT_NS
         if self._journal is not None:
             since_ns = min(since_ns, self._journal.checkpoint_ns)
         self.series.drop_before(since_ns / NS)
 
-    # Another state
+    # State replacement
 
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
-        """Replace the state and the series with those from a relaying gateway's checkpoint, in a new run.
+        """Start a new run with the state and series from a relaying gateway's checkpoint.
 
         If the monitor has `fetch_history`, the journal gets a gap before that run for `fetch_missing_history` to fill.
         """
@@ -518,7 +521,7 @@ class Monitor:
     def fetch_missing_history(self) -> None:
         """Start a background download of the gateway's history from before the last `continue_from`.
 
-        Call it repeatedly: it does nothing until the new run is on the disk, and starts only one download per run.
+        Call this repeatedly. It does nothing until the new run has been written, and downloads only once per run.
         """
         if not self._unfetched_ns:
             return
@@ -531,7 +534,7 @@ class Monitor:
             self._history_task = self._group.create_task(self._fetch_history(), name="history")
 
     async def _fetch_history(self) -> None:
-        """Add what the gateway has recorded to the journal. After an error, the rest follows at the next connect."""
+        """Backfill the journal from the gateway. After an error, the rest is fetched on the next connection."""
         session = next(iter(self._sessions.gateways.values()))
         if self._history_fetcher is None or self.recording_path is None:
             return
@@ -547,19 +550,19 @@ class Monitor:
         ended_ns: EpochNs,
         history_since_ns: EpochNs | None = None,
     ) -> None:
-        """Continue with another state and an empty event log, in a new run of the recording.
+        """Replace the state, clear the event log and start a new run in the journal.
 
-        Recorded events keep their times, so a log with events from before and after would not be in order.
+        Recorded events keep their timestamps, so mixing old and new events would leave the log out of order.
 
         Args:
             state: The new state.
-            series: The new data of the graphs.
-            ended_ns: When the previous run ended, by that run's clock.
-            history_since_ns: The start of the history that will be fetched from a gateway; None if nothing will be.
+            series: The new time series.
+            ended_ns: The end time of the previous run, according to that run's clock.
+            history_since_ns: The start of the history to backfill from a gateway, or None for no backfill.
         """
         first_event = self.log.end
         if history_since_ns is not None:
-            first_event = max(first_event, state.now_ns // 1_000)  # leaves room for events that are fetched later
+            first_event = max(first_event, state.now_ns // 1_000)  # reserve numbers for backfilled events
         log = EventLog(self.log.capacity, first_event, self.log.max_bytes)
         self._projection = ClusterProjection(state, log, series)
 
@@ -575,25 +578,25 @@ class Monitor:
     # Recording
 
     def put_note(self, note: Note) -> None:
-        """Save a note in the journal, if there is one. It replaces the one with the same ID."""
+        """Queue a note for saving, replacing any note with the same ID. Does nothing without a journal."""
         if self._journal is not None:
             self._journal.appender.put_note(note)
 
     def remove_note(self, note_id: int) -> None:
-        """Queue the deletion of the note with this `Note.id` from the journal, if there is a journal."""
+        """Queue the deletion of the note with the given ID. Does nothing without a journal."""
         if self._journal is not None:
             self._journal.appender.remove_note(note_id)
 
     async def flush_recording(self) -> None:
         """Wait, without a timeout, until all observations so far are in the journal.
 
-        If there is no journal, or it cannot be written, this returns early and raises nothing. Check `recording`.
+        If there is no journal, or it cannot be written, this returns early without raising. Check `recording`.
         """
         if self._journal is not None:
             await self._journal.appender.flush()
 
     async def close_recording(self) -> int:
-        """Write what is queued, and close the journal. Return how many observations could not be recorded."""
+        """Flush and close the journal, and return the number of observations that could not be recorded."""
         journal = self._journal
         self._journal = None
         if journal is None:

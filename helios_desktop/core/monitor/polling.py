@@ -1,4 +1,4 @@
-"""Decides which messages a session must request, because its server does not push them."""
+"""Determine which messages a session must poll for because its server does not push them."""
 
 from typing import Final
 
@@ -11,15 +11,15 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 PUSH_TIMEOUT_NS: Final = 30 * NS
-"""This is three times the slowest period: a topic that was pushed within this time need not be polled."""
+"""Time without a push after which a topic is polled. Equals three times the slowest push interval."""
 
 
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: EpochNs) -> frozenset[type[Body]]:
-    """Return the types of messages to poll at a gateway, because they are subscribed to but not pushed.
+    """Return the message types to poll from a gateway, because they are subscribed to but not pushed.
 
     A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
 
-    The Go gateway pushes only two kinds of changes (wire.md §3). Its statuses show which gateway it is.
+    The Go gateway pushes only two kinds of changes (wire.md §3). Its status messages identify it.
 
     Args:
         state: The cluster's current state.
@@ -29,7 +29,7 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: Epoch
     if observer.connection.phase not in RECEIVING or observer.connection.opened_ns is None:
         return frozenset()
     if is_reported_down(observer):
-        return frozenset()  # the gateway also reports when the node runs again
+        return frozenset()  # the gateway will report when the node is back
     if observer.raft_disabled is not None:
         return frozenset({Status})
 
@@ -52,7 +52,7 @@ def histograms_of(observer: ObserverState) -> tuple[str, ...]:
 
 
 def _lost_ns(state: ClusterState) -> int:
-    """Return when the leader changed, or the connection to its gateway was lost; 0 before the first leader."""
+    """Return the time of the last leader change or loss of the leader's gateway, or 0 if there was no leader yet."""
     if not state.leaderships:
         return 0
 
@@ -67,11 +67,11 @@ def _lost_ns(state: ClusterState) -> int:
 
 def _must_poll(observer: ObserverState, topic: Topic, message: type[Body], now_ns: int) -> bool:
     if observer.is_balanced:
-        return False  # only a status says which node has responded
+        return False  # only status responses identify the responding node
     stats = observer.traffic.topics[topic]
-    # The guide has no REST, and names no period for these topics: no message means no change.
+    # The Helios protocol defines no REST API and no interval for these topics, so silence means no change.
     if observer.capabilities.pushes_changes or not stats.requested or observer.report.status is None:
         return False
     is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
-    # The history and the values of a histogram are never pushed, even if their topic is.
+    # Uptime history and histogram values are never pushed, even if their topic is.
     return not is_pushed or message is UptimeHistory or (message is CustomMetrics and bool(histograms_of(observer)))

@@ -1,4 +1,4 @@
-"""How much the servers of a cluster can make a monitor do per minute. Pure."""
+"""Per-minute rate limits on the load that a cluster can put on the monitor. Performs no I/O."""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -12,17 +12,20 @@ from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.timestamps import MINUTE_NS, NS
 
 MAX_FOUND_SESSIONS: Final = 16
-"""Member lists can open this many sessions. Each has its own limits, and one server can pose as many members."""
+"""Maximum number of sessions for discovered members.
+
+Each session has its own limits, and a single server could pose as many members.
+"""
 NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_FOUND_SESSIONS
 TRIES_PER_MINUTE: Final = 200
-"""At most this many connections per minute find out which address leads to a member."""
+"""Maximum number of connections per minute for probing members' candidate addresses."""
 _LINE_BYTES: Final = 100
 _ROW_BYTES: Final = 400
-"""The journal stores about this much for an observation and for an event, apart from the texts."""
+"""Approximate journal overhead per observation and per event, excluding message text."""
 
 
 class FixedWindowLimiter:
-    """A rate limit: `per_minute` units, such as bytes or connections, per fixed window of one minute."""
+    """Rate limiter that allows `per_minute` units, such as bytes or connections, per fixed one-minute window."""
 
     def __init__(self, per_minute: int) -> None:
         self.per_minute = per_minute
@@ -33,8 +36,8 @@ class FixedWindowLimiter:
         """Add an amount to the current minute's total, even beyond the limit. Return False if it is now exceeded.
 
         Args:
-            amount: What was used, in the unit of `per_minute`.
-            now_ns: The current time, by a clock that is never set, such as `make_clock`. A new window begins if the
+            amount: The amount consumed, in the unit of `per_minute`.
+            now_ns: The current time on a monotonic clock, such as `make_clock`. A new window starts if the
                 current window is at least a minute old.
         """
         if now_ns - self._since_ns >= MINUTE_NS:
@@ -45,12 +48,12 @@ class FixedWindowLimiter:
 
     @property
     def is_exceeded(self) -> bool:
-        """Whether the last call of `spend` was over the limit. The passing of time alone does not reset this."""
+        """Whether the last call to `spend` exceeded the limit. Only another call to `spend` can reset this."""
         return self._spent > self.per_minute
 
     @property
     def pause_s(self) -> float:
-        """How many seconds to pause after exceeding the limit, so that the average rate stays within the limit.
+        """The delay in seconds needed to bring the average rate back within the limit after exceeding it.
 
         For example, spending three times `per_minute` in one window gives 180. The minimum is 60.
         """

@@ -1,10 +1,10 @@
-"""How a gateway passes on what it observes of a real cluster, so that its clients see the same as if they were there.
+"""Relay protocol through which a gateway forwards its observations of a real cluster to its clients.
 
-A client first gets a checkpoint: the state at that moment, and the latest samples of the graphs. Then it gets every
-observation, and folds it like the gateway does.
+A client first receives a checkpoint with the current state and recent graph samples. It then receives every observation
+and applies the same reducer as the gateway, so it sees what a direct connection would.
 
-A later version can fold the observations of an earlier one, but not the reverse. So the client names its version of the
-fold in the WebSocket subprotocol, and the gateway asks an earlier one to update.
+Newer versions can apply observations from older versions, but not the reverse. The client therefore sends its reducer
+version in the WebSocket subprotocol, and the gateway asks outdated clients to update.
 """
 
 import re
@@ -26,13 +26,16 @@ from helios_protocol.json_codec import DECODE_ERRORS
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
 OFFERED_PROTOCOLS: Final = (PROTOCOL, "helios-observations-35")
-"""A gateway of version 0.1.0 accepts only its own, and would send the messages of one node instead."""
+"""WebSocket subprotocols that the client offers.
+
+A 0.1.0 gateway accepts only its own version, and would otherwise fall back to sending a single node's messages.
+"""
 _ANY_PROTOCOL: Final = re.compile(r"helios-observations-([0-9]{1,9})")
 _MAX_LABEL: Final = 16
 
 
 def fold_version_of(protocol: str) -> int:
-    """Return the `FOLD_VERSION` in a WebSocket subprotocol: 35 for "helios-observations-35"; 0 for other protocols."""
+    """Extract the `FOLD_VERSION` from a subprotocol such as "helios-observations-35", or return 0 if it has none."""
     match = _ANY_PROTOCOL.fullmatch(protocol)
     return 0 if match is None else int(match[1])
 
@@ -42,9 +45,9 @@ class NamedCheckpoint(Checkpoint):
     """A checkpoint from a relaying gateway, with the gateway's name and label for the cluster.
 
     Attributes:
-        name: The cluster's name; "" for none.
-        environment: The environment label, such as "PROD"; "" for none.
-        colour: The colour of that label; "" if none was chosen.
+        name: The cluster's name, or "" if it has none.
+        environment: The environment label, such as "PROD", or "" if there is none.
+        colour: The label's colour, or "" if none was chosen.
     """
 
     name: str = ""
