@@ -1,1 +1,1 @@
-"""What the user has set: settings, saved clusters and their secrets, and how options are resolved to a cluster."""
+"""User configuration: settings, saved clusters, credential storage and command line option resolution."""

@@ -1,4 +1,4 @@
-"""How to connect to a cluster: addresses, credentials and trusted certificates; and how much of it to record."""
+"""Runtime configuration for a cluster: addresses, credentials, TLS settings and retention limits."""
 
 import math
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
@@ -25,10 +25,10 @@ _UNLIMITED_BYTES: Final = 2**62
 
 
 class SeedHistory(Protocol):
-    """History from the demo, which a monitor applies before it connects.
+    """Simulated demo history that a monitor applies before connecting.
 
     Attributes:
-        since_ns: When the history begins.
+        since_ns: The start time of the history.
         observations: The remaining history, oldest first. Exhausting it switches the demo to real time, so only
             the first monitor gets it.
     """
@@ -42,38 +42,39 @@ class SeedHistory(Protocol):
 
 @dataclass(frozen=True)
 class ClusterConfig:
-    """How to connect to one cluster.
+    """The connection and monitoring settings for one cluster.
 
     Attributes:
-        name: What the user sees: the name of the saved cluster or the demo, or `host:port`.
-        addresses: The gateways or members to connect to; empty only for a recording.
+        name: The display name: the name of the saved cluster or demo, or `host:port`.
+        addresses: The gateways or members to connect to. Can only be empty for a recording.
         credentials: The login or token for all addresses.
-        environment: The cluster's label (PROD, STAGE, DEV, DEMO); "" for none.
-        colour: The label's colour as `#rrggbb`; "" for the default.
-        topics: What to subscribe to.
+        environment: The environment label (PROD, STAGE, DEV, DEMO), or "" for none.
+        colour: The label's colour as `#rrggbb`, or "" for the default.
+        topics: The topics to subscribe to.
         tls: The certificates and verification settings.
-        is_insecure_once: `tls.skips_verify` or `allows_plain_text` comes from the command line, so the next start must
-            not restore them.
-        allows_plain_text: Whether secrets can be sent unencrypted to another machine.
-        opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
-        follows_members: Open one session per member with `?node=`, also for members that are added later. Only the
-            simulated gateway supports that.
-        first_members: The members to start with if `follows_members`.
-        login_path: A URL path to try before the known login paths; "" for none.
-        last_username: Offered when the user logs in, if `credentials` have none.
-        saved_id: The ID of the saved cluster, "" for none.
-        begins_history: If this saved cluster has no history yet, it does not take over that of its addresses.
-        former_addresses: The addresses before a change of the open cluster, by which its history is found.
-        metrics_port: Where the members have their metrics, 0 to try the usual ports.
-        past: Observations from the demo, which a monitor applies before it connects; or None.
-        remark: A notice for the user about how a recording was made; "" for none.
-        is_unattended: No user sees the start, so a monitor also retries a login that has never worked.
-        read_credentials: Reads the credentials again from their file or the keyring, and returns None if there are
-            none. The field is None if the credentials cannot change.
-        keeps_recent_only: A monitor keeps in memory only the last minutes, because no window shows it.
-        slowdown: The factor on the usual polling period of etcd members.
-        throttle: Slows polling further under overload, and is shared by the clusters of a recorder. None for a fixed
-            pace.
+        is_insecure_once: Whether `tls.skips_verify` or `allows_plain_text` was set on the command line, and so must not
+            be restored on the next launch.
+        allows_plain_text: Whether secrets may be sent unencrypted to another machine.
+        opaque_token_life_s: The assumed lifetime of tokens that carry no expiry time.
+        follows_members: Whether to open one session per member with `?node=`, including members added later. Only the
+            simulated gateway supports this.
+        first_members: The initial members if `follows_members` is set.
+        login_path: A URL path to try before the known login paths, or "" for none.
+        last_username: The username to prefill at login if `credentials` has none.
+        saved_id: The ID of the saved cluster, or "" if it is not saved.
+        begins_history: Whether a saved cluster without a journal starts a new one, rather than adopting an existing
+            journal with matching addresses.
+        former_addresses: The open cluster's addresses before it was edited, used to find its journal.
+        metrics_port: The members' metrics port, or 0 to try the usual ports.
+        past: The demo's seed history, which a monitor applies before connecting, or None.
+        remark: A user-facing notice about how a recording was made, or "" for none.
+        is_unattended: Whether no user is present, in which case even a login that has never worked is retried.
+        read_credentials: Reloads the credentials from their file or the keyring, returning None if there are none. The
+            field itself is None if the credentials cannot change.
+        keeps_recent_only: Whether to keep only the last few minutes in memory, for monitors without a GUI.
+        slowdown: The multiplier for the polling interval of etcd members.
+        throttle: Slows polling further under overload. Shared by all of a recorder's clusters, or None for a fixed
+            rate.
     """
 
     name: str
@@ -106,15 +107,17 @@ class ClusterConfig:
 
     @property
     def address(self) -> Address:
-        """Return the first address."""
+        """The first address."""
         return self.addresses[0]
 
     def named_like(self, other: "ClusterConfig") -> "ClusterConfig":
-        """Return a copy with the name and the label of `other`, on which no connection depends."""
+        """Return a copy with the name and label of `other`. These fields do not affect connections."""
         return replace(self, name=other.name, environment=other.environment, colour=other.colour)
 
     def endpoint(self, address: Address) -> Endpoint:
-        """Return how to connect to one server. Every connection gets its credentials here, within their scope.
+        """Build the endpoint for one server, enforcing the credential scope.
+
+        Every connection obtains its credentials through this method.
 
         Raises:
             CallError: The server is outside the scope (`Cause.UNAPPROVED`).
@@ -133,12 +136,12 @@ class ClusterConfig:
 
     @property
     def skips_verify(self) -> bool:
-        """Return whether TLS is used without verifying certificates. Each front end must show a warning then."""
+        """Whether TLS is used without certificate verification, in which case every front end must show a warning."""
         return self.tls.skips_verify and any(address.is_encrypted for address in self.addresses)
 
     @property
     def lacks_login(self) -> bool:
-        """Whether the user must log in before connecting: the servers use tokens, and the login lacks its password."""
+        """Whether the user must log in first, because the servers use tokens and the password is missing."""
         return accepts_tokens(self.addresses) and self.credentials.has_login and not self.credentials.password
 
     # Credential scope
@@ -150,7 +153,7 @@ class ClusterConfig:
 
     @property
     def scope(self) -> Scope:
-        """The scope of the credentials. Unrestricted credentials were given for exactly `destinations`."""
+        """The credential scope. Defaults to exactly `destinations` for credentials without an explicit scope."""
         return self.credentials.scope or Scope(self.destinations)
 
     @property
@@ -168,7 +171,7 @@ class ClusterConfig:
     def is_approved(self, address: Address) -> bool:
         """Return whether a server may receive the credentials.
 
-        A discovered etcd member may, if all the servers that could have listed it are approved.
+        A discovered etcd member is approved if all the servers that could have listed it are approved.
         """
         if self.credentials.scope is None or not self.credentials.has_secret:
             return True
@@ -176,7 +179,7 @@ class ClusterConfig:
         return not self.unapproved if is_discovered else self.scope.allows(Destination.of(address, self.tls))
 
     def scoped_credentials(self, approved: Iterable[Destination] = ()) -> Credentials:
-        """Return the credentials for use in a changed configuration: limited to `scope` and the newly `approved`."""
+        """Return the credentials restricted to `scope` plus `approved`, for use in a modified configuration."""
         return replace(self.credentials, scope=self.scope | Scope(frozenset(approved)))
 
     def with_approval(self, destinations: Iterable[Destination]) -> "ClusterConfig":
@@ -184,13 +187,13 @@ class ClusterConfig:
         return replace(self, credentials=self.scoped_credentials(destinations))
 
     def with_addresses(self, addresses: Iterable[Address]) -> "ClusterConfig":
-        """Return a copy with further addresses. Their hosts are not approved for the credentials."""
+        """Return a copy with additional addresses. Their hosts are not approved for the credentials."""
         places = {address.place for address in self.addresses}
         new_addresses = (address for address in addresses if address.place not in places)
         return replace(self, addresses=(*self.addresses, *new_addresses), credentials=self.scoped_credentials())
 
     def with_reloaded(self, credentials: Credentials) -> "ClusterConfig":
-        """Return a copy with the result of `read_credentials`. This run's approvals last until the secret changes."""
+        """Return a copy with reloaded credentials. Runtime approvals remain valid until the secret changes."""
         scope = credentials.scope
         if scope is None:
             scope = self.scope
@@ -200,7 +203,7 @@ class ClusterConfig:
 
 
 def saved_destinations(saved_cluster: SavedCluster) -> frozenset[Destination]:
-    """Return the hosts of a saved cluster with its TLS settings; none if an address or the server name is invalid."""
+    """Return a saved cluster's hosts with their TLS settings. Empty if an address or the server name is invalid."""
     try:
         tls = replace(saved_cluster.tls, server_name=parse_server_name(saved_cluster.tls_server_name))
         addresses = parse_addresses("\n".join(saved_cluster.addresses))
@@ -210,7 +213,7 @@ def saved_destinations(saved_cluster: SavedCluster) -> frozenset[Destination]:
 
 
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
-    """Return the addresses, changed to https if `tls` has any setting.
+    """Upgrade the addresses to https if any TLS option is set.
 
     Helios gateways, SSH addresses and addresses written with `http://` stay unchanged.
     """
@@ -223,18 +226,18 @@ def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
 
 
 def check_tls_files(addresses: Iterable[Address], tls: Tls) -> None:
-    """Raise `TrustError` if the files cannot be used. If no address uses TLS, they are not read."""
+    """Raise `TrustError` if the certificate or key files are unusable. Skipped if no address uses TLS."""
     if tls.is_requested and any(address.is_encrypted for address in addresses):
         tls.context()
 
 
 def retention_limits(settings: RecordingSettings, *, is_valid: bool) -> RetentionLimits:
-    """Convert the recording settings to the limits of a journal.
+    """Convert the recording settings to journal retention limits.
 
     Args:
-        settings: The section [recording]. Its sizes count as GiB.
-        is_valid: False if the settings file has an error. Then a setting may be missing and have its default, so
-            nothing is deleted for its age or size, but the minimum free disk space still holds.
+        settings: The [recording] section. Its sizes are interpreted as GiB.
+        is_valid: False if the settings file has an error. A setting may then have fallen back to its default, so the
+            age and size limits are disabled. The free disk space limit still applies.
     """
     limits = RetentionLimits(
         settings.keep_days * DAY_S, round(settings.largest_gb * GIB), round(settings.free_gb * GIB)
@@ -243,11 +246,11 @@ def retention_limits(settings: RecordingSettings, *, is_valid: bool) -> Retentio
 
 
 class DemoError(Exception):
-    """The demo cannot start, or has not accepted a fault. The message is for the user."""
+    """The demo failed to start or rejected a fault. The message is user-facing."""
 
 
 class DemoAccess(Protocol):
-    """The demo gateway that this program started: its base URL, and a login that other clients can use too."""
+    """Handle to the embedded demo gateway: its base URL, and a login that other clients can also use."""
 
     url: str
     username: str
@@ -258,7 +261,7 @@ class DemoAccess(Protocol):
 
 
 async def ask_for_password(saved_cluster: SavedCluster, ask: Ask) -> Credentials | None:
-    """Ask for the password of a saved cluster's user, and return the login; None if the user declines."""
+    """Prompt for a saved cluster's password and return the credentials, or None if the user declines."""
     name = saved_cluster.name or ", ".join(saved_cluster.addresses)
     password = await ask(Question(name, f"Password for {saved_cluster.username}:"))
     return None if password is None else Credentials(saved_cluster.username, password)

@@ -1,4 +1,4 @@
-"""The command line options of both programs that say how to connect to a cluster."""
+"""Command line options for connecting to a cluster, shared by both executables."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -64,7 +64,8 @@ def endpoint_addresses(endpoints: str) -> str:
 def connection_options(callback: _Callback) -> _Callback:
     """Decorate a click command with the options for connecting to a cluster, such as login and TLS.
 
-    The command gets each as a keyword argument. All but `endpoints` are named like fields of `SourceOptions`.
+    The command receives each option as a keyword argument. All but `endpoints` are named after fields of
+    `SourceOptions`.
     """
     for option in reversed(_OPTIONS):
         callback = option(callback)

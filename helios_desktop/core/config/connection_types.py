@@ -1,4 +1,4 @@
-"""What the Connect dialog can connect to: the fields of each choice, and how it reads addresses."""
+"""Connection types offered by the Connect dialog, with their form fields and address handling."""
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -21,7 +21,7 @@ VERIFICATION: Final = ("server_name", "skips_verify")
 
 @dataclass(frozen=True)
 class ConnectionType:
-    """One kind of cluster in the Connect dialog, and how to reach it.
+    """A connection type that the user can select in the Connect dialog.
 
     Attributes:
         title: The text of the radio button.
@@ -29,11 +29,11 @@ class ConnectionType:
         label: The label of the address field.
         example: The placeholder in the address field.
         hint: The help below the address field.
-        rows: The names of the rows of `ConnectForm` that follow the address field.
-        more_title: The title that expands `more_rows`.
+        rows: The names of the `ConnectForm` rows that follow the address field.
+        more_title: The title of the expandable section containing `more_rows`.
         more_rows: The names of the rows for advanced settings.
-        has: Returns whether an address is of this kind.
-        qualify: Returns an address with the scheme that makes it one of this kind.
+        has: Returns whether an address belongs to this type.
+        qualify: Adds this type's scheme to an address.
     """
 
     title: str
@@ -48,9 +48,9 @@ class ConnectionType:
     qualify: Callable[[str], str]
 
     def read(self, text: str) -> tuple[str, ...]:
-        """Split a text into addresses, with this kind's scheme added if needed.
+        """Split the input into addresses, adding this type's scheme where needed.
 
-        The addresses are not validated. An empty text returns `("",)`.
+        The addresses are not validated. Empty input returns `("",)`.
         """
         parts = _parts(text)
         with suppress(AddressError):
@@ -60,7 +60,7 @@ class ConnectionType:
 
 
 def _as_gateway(text: str) -> str:
-    """On a port of another source, a gateway needs ws:// or wss://."""
+    """Add ws:// or wss:// to a gateway address whose port would otherwise imply another source."""
     with suppress(AddressError):
         address = parse_address(text)
         if not address.is_helios and ("://" not in text or text.lower().startswith("http")):
@@ -82,19 +82,19 @@ GATEWAY: Final = ConnectionType(
     qualify=_as_gateway,
 )
 CHOICES: Final = [GATEWAY]
-"""Plugins add their own choices to these."""
+"""Registry of connection types. Plugins append their own."""
 
 
 def choice_of(addresses: Sequence[Address]) -> ConnectionType:
-    """Return the kind of cluster that the Connect dialog selects for these addresses; `GATEWAY` if none matches.
+    """Return the connection type for the given addresses, defaulting to `GATEWAY`.
 
-    If the addresses are of several kinds, the last kind in `CHOICES` is returned.
+    If several types match, the last one in `CHOICES` wins.
     """
     return next((choice for choice in reversed(CHOICES) if any(map(choice.has, addresses))), GATEWAY)
 
 
 def guess_choice(text: str, chosen: ConnectionType) -> ConnectionType:
-    """Return the choice that the first address in `text` implies; the user's `chosen` if it is ambiguous or invalid."""
+    """Infer the connection type from the first address in `text`, or keep `chosen` if it is ambiguous or invalid."""
     first = next(iter(_parts(text)), "")
     try:
         found = choice_of([parse_address(first)])
@@ -106,7 +106,7 @@ def guess_choice(text: str, chosen: ConnectionType) -> ConnectionType:
 
 
 def _parts(text: str) -> tuple[str, ...]:
-    """Split a text into addresses. It can also be a link."""
+    """Split the input into addresses, or extract the address if the input is a link."""
     with suppress(LinkError):
         return (address_in(text),)
     return split_addresses(text)

@@ -39,10 +39,10 @@ class _ScopeEntry(Struct):
 
 
 class CredentialStore:
-    """Loads and saves the credentials of saved clusters. Its coroutines may wait for the user to unlock the keyring.
+    """Store for the credentials of saved clusters. Its coroutines may wait for the user to unlock the keyring.
 
     Args:
-        saved_clusters: Determines the folder of the legacy scopes.
+        saved_clusters: Determines the location of the legacy scopes file.
         secrets: The keyring.
     """
 
@@ -78,7 +78,7 @@ class CredentialStore:
         return replace(credentials, scope=Scope(await self._load_scope(cluster, credentials)))
 
     async def save(self, cluster: SavedCluster, credentials: Credentials) -> None:
-        """Replace all of a cluster's secrets, so that an old password is never used beside a new token.
+        """Replace all of a cluster's secrets, so that an old password is never used alongside a new token.
 
         Args:
             cluster: The cluster as it is saved.
@@ -105,7 +105,7 @@ class CredentialStore:
             await self._secrets.delete(cluster.id, "scope")
 
     async def update_scope(self, cluster: SavedCluster, credentials: Credentials) -> None:
-        """Store new approvals from the scope of `credentials`, and drop those of hosts that the cluster no longer has.
+        """Store new approvals from `credentials`, and drop approvals for hosts that the cluster no longer uses.
 
         Nothing changes unless `credentials` are the cluster's stored secrets.
         """
@@ -151,7 +151,7 @@ class CredentialStore:
 
         destinations = saved_destinations(cluster)
         if not destinations:
-            return destinations  # an invalid address will be corrected
+            return destinations  # don't pin until the invalid address has been corrected
         try:
             return self._write_legacy_scope(cluster.id, destinations, narrow=False)
         except SavedClusterError as error:
@@ -174,7 +174,7 @@ class CredentialStore:
         with file_lock(self._legacy_path, self._write_error):
             scopes = self._read_legacy_scopes()
             if scopes is None:
-                return frozenset()  # the unreadable file is kept, so that it continues to approve nothing
+                return frozenset()  # keep the unreadable file so that it continues to fail closed
             if narrow:
                 scopes[saved_id] = scopes.get(saved_id, frozenset()) & destinations
             else:

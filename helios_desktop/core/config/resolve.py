@@ -1,4 +1,4 @@
-"""Resolves the name of a cluster, or its addresses, to a `ClusterConfig` with credentials and TLS."""
+"""Resolve a cluster name or addresses to a `ClusterConfig` with credentials and TLS settings."""
 
 import asyncio
 import logging
@@ -37,10 +37,10 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True)
 class SourceOptions:
-    """The command line's choice of a cluster and a login, for `resolve_cluster`. "", 0 and None mean "not given".
+    """Cluster and login options from the command line, for `resolve_cluster`. "", 0 and None mean "not given".
 
     Attributes:
-        is_demo: Use the simulated cluster of this program; `name` is empty then.
+        is_demo: Use the built-in simulated cluster, in which case `name` is empty.
         name: The name of a saved cluster, addresses, or a source such as `etcd` to find on this machine.
         username: The user to log in as.
         password_file: A file with the password on its first line.
@@ -74,26 +74,29 @@ class SourceOptions:
 
 
 class ResolveError(Exception):
-    """A file that is needed cannot be used. The message is a sentence for the user, without secrets."""
+    """Base class for cluster resolution errors. Raised directly if a required file is unusable.
+
+    The message is user-facing and contains no secrets.
+    """
 
 
 class InvalidSourceError(ResolveError):
-    """The name, an address or a combination of options is wrong."""
+    """The cluster name, an address or a combination of options is invalid."""
 
 
 class InvalidOptionError(InvalidSourceError):
-    """An option has a wrong value, or does not fit the address or the other options."""
+    """An option has an invalid value, or conflicts with the address or another option."""
 
 
 class MissingLoginError(InvalidSourceError):
-    """The cluster needs a login, and a part of it is missing."""
+    """The cluster requires a login, but the username or password is missing."""
 
 
 class ApprovalNeededError(InvalidSourceError):
     """A stored secret is not approved for all hosts and TLS settings of its cluster.
 
     Attributes:
-        config: The resolved cluster, for a caller that can ask the user. It withholds the secret until then.
+        config: The resolved cluster, for a caller that can ask the user. It withholds the secret until approved.
     """
 
     def __init__(self, config: ClusterConfig) -> None:
@@ -114,25 +117,26 @@ async def resolve_cluster(
     prompt: Ask | None,
     is_unattended: bool = False,
 ) -> ClusterConfig:
-    """Return the configuration of the cluster that the options name, with credentials and TLS settings.
+    """Resolve command line options to a cluster configuration, including credentials and TLS settings.
 
     Secrets are looked up in files on the command line, in the environment, and in the keyring (for a saved cluster). If
-    there is none, `prompt` asks for the password. That comes last, when nothing else can fail. Without a username, no
-    secret is needed.
+    there is none, `prompt` asks for the password. Prompting happens last, after all other validation. Without a
+    username, no secret is needed.
 
     Args:
-        source: The options, which override the values of a saved cluster. It must not be the demo.
-        saved_clusters: Where `source.name` is looked up first.
+        source: The options, which override the values of a saved cluster. Must not select the demo.
+        saved_clusters: The saved clusters, which are searched for `source.name` first.
         secrets: The passwords and tokens of the saved clusters.
         environment: The environment variables, such as HELIOS_PASSWORD and HELIOS_TOKEN.
-        prompt: Asks for the password; None if there is no user.
-        is_unattended: Only log a certificate or secret file that cannot be used yet, since it is read again later.
+        prompt: The password prompt, or None if running non-interactively.
+        is_unattended: Whether to log unusable certificate or secret files instead of raising, since they are reread
+            later.
 
     Raises:
         MissingLoginError: A password has no username, or a username has neither a secret nor a `prompt`.
         ApprovalNeededError: A host or a TLS setting is outside the scope of the stored secret.
-        InvalidOptionError: An option is wrong.
-        InvalidSourceError: The name or an address is wrong, or the user declined the prompt.
+        InvalidOptionError: An option is invalid.
+        InvalidSourceError: The name or an address is invalid, or the user declined the prompt.
         ResolveError: A file cannot be used. This is the base class of the others.
     """
     saved_cluster = _saved_cluster(source.name, saved_clusters)
@@ -149,7 +153,7 @@ async def resolve_cluster(
         raise InvalidOptionError(f"{source.metrics_port} is not a port: leave it out, or use one up to {MAX_PORT}.")
 
     username = source.username or saved.username
-    # Without a username, secrets in the environment are not for a source that has no tokens.
+    # Without a username, ignore secrets in the environment unless the source accepts tokens.
     secret_variables = environment if username or accepts_tokens(addresses) else {}
     store = CredentialStore(saved_clusters, secrets)
     find_credentials = partial(_find_credentials, source, username, secret_variables, saved_cluster, store)
@@ -193,7 +197,7 @@ async def resolve_cluster(
 
 @contextmanager
 def _unusable_files(source: SourceOptions, *, is_logged: bool) -> Iterator[None]:
-    """Log that a file cannot be used, or raise `ResolveError`."""
+    """Re-raise errors about unusable files as `ResolveError`, or only log them if `is_logged` is set."""
     try:
         yield
     except InvalidSourceError:
@@ -212,7 +216,7 @@ async def _find_credentials(
     store: CredentialStore,
 ) -> Credentials | None:
     credentials = _given_credentials(source, username, environment)
-    # The keyring has the secrets of the saved user only.
+    # The keyring only holds secrets for the saved username.
     if credentials is None and saved_cluster is not None and username == saved_cluster.username:
         credentials = await store.load(saved_cluster)
     if credentials is None or credentials.scope is None:
@@ -236,17 +240,17 @@ def _saved_cluster(name: str, saved_clusters: SavedClusters) -> SavedCluster | N
         return saved_clusters.get(name)
     except SavedClusterError as error:
         if looks_like_address(name):
-            return None  # a mistake in that file does not matter for an address
+            return None  # an invalid profiles.toml must not prevent connecting by address
         raise ResolveError(str(error)) from None
 
 
 def looks_like_address(name: str) -> bool:
-    """Return whether a name can be meant as an address, and not only as that of a saved cluster."""
+    """Return whether `name` could be an address rather than just the name of a saved cluster."""
     return any(mark in name for mark in ("://", ":", ".", "@", "?", ",")) or name == "localhost"
 
 
 def saved_names_text(saved_clusters: SavedClusters) -> str:
-    """Return a sentence that lists the saved clusters, for a name that was mistyped. Raises `SavedClusterError`."""
+    """Return a message listing the saved clusters, as a hint for a mistyped name. Raises `SavedClusterError`."""
     names = ", ".join(saved_cluster.name for saved_cluster in saved_clusters.list())
     return f"Saved clusters: {names}." if names else "There are no saved clusters."
 
@@ -262,7 +266,7 @@ def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: Sa
 
 
 def _without_assumed_tls(address: Address, text: str) -> Address:
-    """Return a gateway's address with http, unless its text has a scheme or its port is that of https."""
+    """Downgrade a gateway address to http, unless `text` has an explicit scheme or the port is 443."""
     is_assumed = address.is_helios and "://" not in text and address.port != _HTTPS_PORT
     return replace(address, scheme="http") if is_assumed else address
 
@@ -301,9 +305,9 @@ async def _refuse_plain_text(addresses: Sequence[Address], *, may_resolve_later:
 async def _with_local_access(
     source: SourceOptions, environment: Mapping[str, str]
 ) -> tuple[SourceOptions, Mapping[str, str]]:
-    """Add what the variables and files of this machine say about the source, such as `etcd` or `etcd://one:2379`.
+    """Fill in options from local environment variables and files, for a source like `etcd` or `etcd://one:2379`.
 
-    What is on the command line takes precedence. Raises `ResolveError`.
+    Command line options take precedence. Raises `ResolveError`.
     """
     kind = source_of_scheme(source.name)
     has_address = kind is None
@@ -396,7 +400,7 @@ def _first_line(text: str) -> str:
 
 
 def _secret_in(path: Path | None, read: Callable[[str], str] = _first_line) -> str | None:
-    """Return what `read` finds in the text of a file, or None if there is no file. Raises `ResolveError`."""
+    """Read a file and extract its secret with `read`, or return None if `path` is None. Raises `ResolveError`."""
     if path is None:
         return None
     try:

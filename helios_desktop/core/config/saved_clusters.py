@@ -1,11 +1,11 @@
-"""The saved clusters of the user: `profiles.toml`, which people may edit, too.
+"""Read and write the saved clusters in `profiles.toml`, which users may also edit by hand.
 
     [profiles.prod]
     name = "Production"
     addresses = ["https://raft1.example.com:8443", "https://raft2.example.com:8443"]
     username = "ops"
 
-docs/reference/saved-clusters.md lists all keys. No secret is in this file: see `Secrets`.
+docs/reference/saved-clusters.md lists all keys. The file contains no secrets (see `Secrets`).
 """
 
 import asyncio
@@ -51,15 +51,15 @@ _ERROR_PATH: Final = re.compile(r" - at `\$\.?(?P<key>\w*)[^`]*`\Z")
 _UNKNOWN_FIELD: Final = re.compile(r"Object contains unknown field `(?P<key>.*)`\Z", re.DOTALL)
 
 Colour = Annotated[str, Meta(pattern=r"\A(#[0-9A-Fa-f]{6})?\Z")]
-"""`#rrggbb`, or "" for the default colour."""
+"""A colour in `#rrggbb` format, or "" for the default."""
 LoginPath = Annotated[str, Meta(pattern=r"\A(/[^\s?#]*)?\Z")]
-"""`/like/this`, or "" if unknown."""
+"""An absolute URL path, or "" if unknown."""
 Port = Annotated[int, Meta(ge=0, le=65_535)]
 TokenLife = Annotated[float, Meta(gt=0, le=31_536_000)]
 
 
 class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A table of the file. `SavedCluster` describes the fields."""
+    """Schema for a cluster's table in `profiles.toml`. See `SavedCluster` for the fields."""
 
     name: str
     addresses: tuple[str, ...]
@@ -79,25 +79,25 @@ class _ClusterEntry(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
 
 
 class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fields=False):
-    """A cluster in `profiles.toml`. It contains no secret.
+    """A cluster in `profiles.toml`. It contains no secrets.
 
     Attributes:
         id: The key of the cluster's table and secrets. It never changes, even if the name does.
-        name: What the user sees.
-        addresses: The servers, as the user typed them; at least one.
-        username: The user to log in as; "" for none.
-        environment: The label in the window (PROD, STAGE, DEV); "" for none.
-        colour: The label's colour as `#rrggbb`; "" for the default.
-        ca_file: The certificates to trust; "" for the system's.
-        cert_file: The client certificate; "" for none.
-        key_file: The client's private key; "" if it is in `cert_file`.
-        tls_server_name: The name in the servers' certificates; "" for the host of each address.
+        name: The display name.
+        addresses: One or more server addresses, as entered by the user.
+        username: The user to log in as, or "" for none.
+        environment: The environment label (PROD, STAGE, DEV), or "" for none.
+        colour: The label's colour as `#rrggbb`, or "" for the default.
+        ca_file: The certificates to trust, or "" for the system trust store.
+        cert_file: The client certificate, or "" for none.
+        key_file: The client's private key, or "" if it is in `cert_file`.
+        tls_server_name: The name in the servers' certificates, or "" for the host of each address.
         insecure_skip_tls_verify: Whether any certificate is accepted.
-        metrics_port: The port of etcd's metrics; 0 to try the usual ports.
-        allows_plain_text: Whether secrets can be sent over http to another machine.
-        topics: What to subscribe to.
-        opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
-        login_path: The URL path of the last successful login, which is tried first. The program writes it.
+        metrics_port: The etcd metrics port, or 0 to try the usual ports.
+        allows_plain_text: Whether secrets may be sent over http to another machine.
+        topics: The topics to subscribe to.
+        opaque_token_life_s: The assumed lifetime of tokens that carry no expiry time.
+        login_path: The URL path of the last successful login, which is tried first. Updated automatically.
     """
 
     id: str
@@ -124,7 +124,7 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
 
     @property
     def needs_secret(self) -> bool:
-        """Whether the cluster can have a saved secret: it has a username, or addresses that accept tokens.
+        """Whether the cluster may have a saved secret: it has a username, or addresses that accept tokens.
 
         Also True if an address is invalid. If False, do not open the keyring, since it may be locked.
         """
@@ -135,7 +135,7 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
 
 
 def absolute_path(text: str) -> str:
-    """Return a typed path as an absolute path, with `~` expanded; "" for blank text.
+    """Make a user-entered path absolute and expand `~`. Blank input returns "".
 
     Symbolic links are not resolved, because renewing a certificate can change their target.
     """
@@ -147,7 +147,7 @@ def absolute_path(text: str) -> str:
 
 
 class SavedClusterError(Exception):
-    """A saved cluster or the file cannot be read or written. The message is a sentence with what to do next."""
+    """Saved clusters cannot be read or written. The user-facing message includes the next step."""
 
 
 class FileEdit(Struct, frozen=True):
@@ -158,23 +158,23 @@ class FileEdit(Struct, frozen=True):
 
 
 class SavedClusters:
-    """The saved clusters in one folder. Each call reads the file again, since people can edit it at any time.
+    """Store for the saved clusters in `profiles.toml`. Each call rereads the file, since users may edit it.
 
-    Each call raises `SavedClusterError` if the file has a mistake or cannot be written. The file is unchanged then.
+    Each call raises `SavedClusterError` if the file is invalid or cannot be written, leaving the file unchanged.
 
     Args:
-        folder: The folder of `profiles.toml`; None for the user's configuration folder.
+        folder: The folder containing `profiles.toml`. Defaults to the user's configuration folder.
     """
 
     def __init__(self, folder: Path | None = None) -> None:
         self.path = config_path(FILE, folder)
 
     def list(self) -> tuple[SavedCluster, ...]:
-        """Return all saved clusters, in the order of the file."""
+        """Return all saved clusters in file order."""
         return read_saved_clusters(self._read(), self.path)
 
     def get(self, name: str) -> SavedCluster | None:
-        """Find a saved cluster by its name, then by its name in any case, then by its id.
+        """Find a saved cluster by exact name, then by case-insensitive name, then by ID.
 
         Returns None if there is no match. Raises `SavedClusterError` if `profiles.toml` is unreadable or invalid.
         """
@@ -186,11 +186,11 @@ class SavedClusters:
         return next(by_name, None) or next(by_case, None) or next(by_id, None)
 
     def by_id(self, saved_id: str) -> SavedCluster | None:
-        """Return the cluster with this id, or None. Raises `SavedClusterError` if the file is unreadable or invalid."""
+        """Return the cluster with this ID, or None. Raises `SavedClusterError` if the file is unreadable or invalid."""
         return next((saved_cluster for saved_cluster in self.list() if saved_cluster.id == saved_id), None)
 
     def new_id(self, name: str) -> str:
-        """Return an id made of a cluster's name and a random suffix, such as "orders-3fa9c1". Nothing is saved.
+        """Generate an ID from a cluster's name and a random suffix, such as "orders-3fa9c1". Nothing is saved.
 
         The suffix keeps a new cluster from inheriting the history of a deleted cluster with the same name.
         """
@@ -199,7 +199,7 @@ class SavedClusters:
         return f"{slug}-{secrets.token_hex(3)}"
 
     def save(self, saved_cluster: SavedCluster) -> None:
-        """Add a cluster to `profiles.toml`, or replace the cluster with the same id.
+        """Add a cluster to `profiles.toml`, or replace the cluster with the same ID.
 
         Raises:
             SavedClusterError: The name is taken (ignoring case), a value is invalid, or the file cannot be changed.
@@ -210,7 +210,7 @@ class SavedClusters:
     def remove(self, saved_id: str) -> FileEdit:
         """Remove a saved cluster and the comment above it, but not its secrets. Return the edit for `restore`.
 
-        An unknown id changes nothing. Raises `SavedClusterError` if `profiles.toml` is invalid or cannot be written.
+        An unknown ID changes nothing. Raises `SavedClusterError` if `profiles.toml` is invalid or cannot be written.
         """
         with file_lock(self.path, self._write_error):
             self.list()  # raises an error if the file is invalid
@@ -224,7 +224,7 @@ class SavedClusters:
             removal: The result of `remove`.
 
         Raises:
-            SavedClusterError: Another cluster now has the same id or name, or the file cannot be read or written.
+            SavedClusterError: Another cluster now has the same ID or name, or the file cannot be read or written.
         """
         with file_lock(self.path, self._write_error):
             if self._read() == removal.after:
@@ -240,7 +240,7 @@ class SavedClusters:
         known = self.list()
         if saved_cluster in known:
             return
-        # Only this name is checked, so that duplicates from an editor do not block changes to other clusters.
+        # Only this name is checked, so that hand-edited duplicates do not block changes to other clusters.
         if any(
             saved_cluster.name.casefold() == other.name.casefold() for other in known if other.id != saved_cluster.id
         ):
@@ -273,7 +273,7 @@ class SavedClusters:
 
 
 def read_saved_clusters(text: str, path: Path) -> tuple[SavedCluster, ...]:
-    """Return the clusters in the text of the file at `path`. Raises `SavedClusterError` with the line of a mistake."""
+    """Parse the text of `profiles.toml`. Raises `SavedClusterError` with the path and line if it is invalid."""
     try:
         root = parse(text)
     except TomlSyntaxError as error:
@@ -302,7 +302,7 @@ def _read_saved_cluster(saved_id: str, table: object, text: str, path: Path) -> 
 
 
 def _explain(message: str, saved_id: str) -> tuple[str, str]:
-    """Return the key that a validation error is about, "" if it is the whole table, and the error as a sentence."""
+    """Convert a validation error to (key, user-facing message). The key is "" for errors about the whole table."""
     unknown = _UNKNOWN_FIELD.match(message)
     if unknown is not None:
         return unknown["key"], unknown_key(unknown["key"], _ClusterEntry.__struct_fields__)
@@ -347,9 +347,9 @@ class _Removal:
 
 
 class Trash:
-    """Removes saved clusters so that the removal can be undone.
+    """Undo stack for removed saved clusters.
 
-    Their secrets stay in memory for that, and nowhere else.
+    The secrets of removed clusters are kept only in memory.
     """
 
     def __init__(self, saved_clusters: SavedClusters, secrets: Secrets) -> None:
@@ -360,7 +360,7 @@ class Trash:
 
     @property
     def last(self) -> SavedCluster | None:
-        """The most recently removed cluster, which `undo` would restore; None if there is nothing to undo."""
+        """The most recently removed cluster, which `undo` would restore, or None if there is nothing to undo."""
         return self._removals[-1].saved_cluster if self._removals else None
 
     async def remove(self, saved_cluster: SavedCluster) -> None:
@@ -376,7 +376,7 @@ class Trash:
                 removal.secrets.update(await self._secrets.pop_all(saved_cluster.id))
 
     async def undo(self) -> None:
-        """Restore the cluster that was removed last. If this raises `SavedClusterError`, it can be tried again."""
+        """Restore the most recently removed cluster. Can be retried after a `SavedClusterError`."""
         async with self._lock:
             if not self._removals:
                 return

@@ -1,6 +1,7 @@
-"""Passwords and tokens of the saved clusters: in the system's keyring, or in memory, but never in a plain file.
+"""Store passwords and tokens in the system keyring or in memory, but never in a plain file.
 
-A service has no keyring. It gets them from systemd, which can store them encrypted (systemd.exec(5), LoadCredential=).
+Services have no keyring, so they receive their secrets from systemd, which can store them encrypted (systemd.exec(5),
+LoadCredential=).
 """
 
 import asyncio
@@ -28,10 +29,16 @@ REAL_KEYRINGS: Final = frozenset(
         "keyring.backends.Windows.WinVaultKeyring",
     }
 )
-"""Other backends write plain text or nothing. If keyrings.alt is installed, keyring selects one of them silently."""
+"""Allowlist of secure keyring backends.
+
+Other backends store plain text or nothing, and keyring silently selects one of them if keyrings.alt is installed.
+"""
 NOTICE_AFTER_S: Final = 2.0
 GIVE_UP_AFTER_S: Final = 40.0
-"""This is enough to type a password. The prompt can also be on a screen that nobody sees, as after a login over SSH."""
+"""Timeout for the keyring's unlock prompt, long enough to type a password.
+
+The prompt may appear on a screen that nobody is looking at, for example during an SSH session.
+"""
 WAITING: Final = "Waiting for the system's keyring, which may be locked. Answer its prompt on the desktop."
 GAVE_UP: Final = "The system's keyring did not respond, so it is not used. Unlock it, or give the secret another way."
 _NOT_DELETED: Final = (
@@ -43,20 +50,20 @@ _log = logging.getLogger(__name__)
 
 
 class Keyring(Protocol):
-    """The methods of a keyring backend that we use. Each can block until the user answers a prompt."""
+    """The subset of the keyring backend interface that we use. Any method may block on a user prompt."""
 
     def get_password(self, service: str, username: str) -> str | None:
-        """Return the entry `username` of the application `service`; None if there is none."""
+        """Return the secret stored for `service` and `username`, or None if there is none."""
 
     def set_password(self, service: str, username: str, password: str) -> None:
-        """Save `password` as the entry `username` of the application `service`."""
+        """Store a secret for `service` and `username`."""
 
     def delete_password(self, service: str, username: str) -> None:
-        """Delete the secret named `username` of the application `service`. Raises an error if there is none."""
+        """Delete the secret stored for `service` and `username`. Raises an error if there is none."""
 
 
 class ServiceCredentials:
-    """The credentials that systemd gives to a service, as a read-only keyring.
+    """Read-only keyring backed by systemd service credentials.
 
     The password of the saved cluster `orders` is the credential `orders.password`; its token is `orders.token`.
 
@@ -68,7 +75,7 @@ class ServiceCredentials:
         self._folder = folder
 
     def get_password(self, _service: str, username: str) -> str | None:
-        """Return the stripped text of a credential's file; None if it is missing. Raises any other OSError.
+        """Return the stripped contents of a credential file, or None if it is missing. Other `OSError`s propagate.
 
         Args:
             _service: Ignored.
@@ -80,7 +87,7 @@ class ServiceCredentials:
             return None
 
     def set_password(self, _service: str, username: str, _password: str) -> None:
-        """Always raise `PermissionError`, because the credentials are read-only. `Secrets` then uses its memory."""
+        """Raise `PermissionError`, because the credentials are read-only. `Secrets` then falls back to memory."""
         raise PermissionError(username)
 
     def delete_password(self, _service: str, username: str) -> None:
@@ -89,7 +96,7 @@ class ServiceCredentials:
 
 
 def find_keyring() -> Keyring | None:
-    """Return the system's keyring, if it has one that encrypts. This is slow and can block: call it in a thread."""
+    """Return a secure system keyring, or None if there is none. This is slow and may block, so use a thread."""
     if folder := os.environ.get("CREDENTIALS_DIRECTORY"):
         return ServiceCredentials(Path(folder))
     # Importing keyring loads all its backends.
@@ -97,7 +104,7 @@ def find_keyring() -> Keyring | None:
     from keyring.backends.chainer import ChainerBackend  # noqa: PLC0415 (see above)
 
     selected = keyring.get_keyring()
-    # A chain writes to its first member, which may not encrypt.
+    # A chained backend writes to its first member, which may not encrypt.
     candidates: list[Any] = list(selected.backends) if isinstance(selected, ChainerBackend) else [selected]
     for candidate in candidates:
         if f"{type(candidate).__module__}.{type(candidate).__qualname__}" in REAL_KEYRINGS:
@@ -107,16 +114,16 @@ def find_keyring() -> Keyring | None:
 
 
 class Secrets:
-    """The secrets of all saved clusters. If the keyring fails, they are kept in memory as long as this object exists.
+    """Async keyring access for the secrets of saved clusters, with an in-memory fallback if the keyring fails.
 
-    Calls wait for each other. Call `prepare` before `where`; the other methods do so themselves.
+    Calls are serialized. Call `prepare` before reading `where`; the other coroutines prepare automatically.
 
     Args:
         find: Returns the keyring, or None to keep secrets only in memory. It is called in a thread.
 
     Attributes:
-        warn: Shows a sentence if the keyring keeps a call waiting or fails to delete; by default in the log.
-        on_answer: Is called if the keyring responds after `WAITING` was shown.
+        warn: Shows a warning if the keyring is slow to respond or fails to delete a secret. Logs it by default.
+        on_answer: Called if the keyring responds after `WAITING` was shown.
     """
 
     def __init__(self, find: Callable[[], Keyring | None] = find_keyring) -> None:
@@ -133,7 +140,7 @@ class Secrets:
 
     @property
     def is_persistent(self) -> bool:
-        """Whether secrets are still there after a restart. False before `prepare`, and after a failed write."""
+        """Whether secrets survive a restart. False before `prepare`, and after a failed write."""
         return self._keyring is not None and not self._has_write_failed
 
     @property
@@ -143,7 +150,7 @@ class Secrets:
 
     @property
     def where(self) -> str:
-        """Where secrets are saved, as a sentence for the Connect dialog."""
+        """A message for the Connect dialog that explains where secrets are stored."""
         if self.is_persistent:
             return "Passwords and tokens are saved in the system's keyring."
         cause = "No keyring found" if self._keyring is None else "The keyring refused to save"
@@ -160,7 +167,7 @@ class Secrets:
         This can wait about `GIVE_UP_AFTER_S` for the user to unlock the keyring.
 
         Returns:
-            The secret; None if there is none, or the keyring fails or remains locked.
+            The secret, or None if there is none, or the keyring fails or remains locked.
         """
         async with self._lock:
             secret = self._memory.get((saved_id, kind))
@@ -185,7 +192,7 @@ class Secrets:
         return any((saved_id, kind) in self._unreadable for kind in KINDS)
 
     async def set(self, saved_id: str, kind: SecretKind, secret: str) -> None:
-        """Save a secret in the keyring, or in memory if that fails. `is_persistent` then says which.
+        """Save a secret in the keyring, or in memory if that fails. Check `is_persistent` for the outcome.
 
         Args:
             saved_id: The cluster's `SavedCluster.id`.
@@ -211,7 +218,7 @@ class Secrets:
     async def delete(self, saved_id: str, kind: SecretKind) -> None:
         """Delete the password or token, if any, of the cluster whose `SavedCluster.id` is `saved_id`.
 
-        This can wait about `GIVE_UP_AFTER_S` for a locked keyring. A failure calls `warn` and raises nothing.
+        This can wait about `GIVE_UP_AFTER_S` for a locked keyring. A failure calls `warn` instead of raising.
         """
         async with self._lock:
             self._memory.pop((saved_id, kind), None)
@@ -230,7 +237,7 @@ class Secrets:
     async def pop_all(self, saved_id: str) -> dict[SecretKind, str]:
         """Delete all secrets of the cluster with this `SavedCluster.id`, and return those that could be read.
 
-        This can wait for the user to unlock the keyring. A failed deletion calls `warn` and raises nothing.
+        This can wait for the user to unlock the keyring. A failed deletion calls `warn` instead of raising.
         """
         removed: dict[SecretKind, str] = {}
         for kind in KINDS:
@@ -274,7 +281,7 @@ def _name(saved_id: str, kind: SecretKind) -> str:
 def _call_in_thread(call: Callable[[], T], default: T) -> asyncio.Future[T]:
     """Call the keyring in a new thread. The result is `default` if it raises.
 
-    It is a daemon thread, so that an unanswered prompt does not prevent the program from exiting.
+    It is a daemon thread, so that an unanswered prompt does not prevent the process from exiting.
     """
     loop = asyncio.get_running_loop()
     done: asyncio.Future[T] = loop.create_future()
@@ -282,9 +289,9 @@ def _call_in_thread(call: Callable[[], T], default: T) -> asyncio.Future[T]:
     def work() -> None:
         try:
             result = call()
-        except Exception:  # noqa: BLE001 (backends pass on any exception of their D-Bus library)
+        except Exception:  # noqa: BLE001 (backends propagate any exception from their D-Bus library)
             result = default
-        # The loop is closed if the program exited while a prompt was open.
+        # The loop is closed if the application exited while a prompt was open.
         with contextlib.suppress(RuntimeError):
             loop.call_soon_threadsafe(done.set_result, result)
 

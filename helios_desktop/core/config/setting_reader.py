@@ -1,4 +1,4 @@
-"""Reads the TOML file of either program by the declarations of `setting_schema`, and writes its example."""
+"""Parse TOML settings files against a `setting_schema` declaration, and generate commented example files."""
 
 import textwrap
 from collections.abc import Iterator, Mapping
@@ -14,26 +14,26 @@ S = TypeVar("S", bound=Struct)
 
 _MAX_SYNTAX_ERRORS: Final = 20
 _MAX_DEPTH: Final = 3
-"""A path has a section, a setting, and a name within a setting that is a table."""
+"""Maximum length of a key path: section, setting, and entry name within a table-valued setting."""
 _COMMENT_WIDTH: Final = 110
 
 
 class ConfigProblem(Struct, frozen=True, order=True):
-    """A problem in the file: its line, counted from 1, and a sentence."""
+    """An error in a settings file, with its 1-based line number and a user-facing message."""
 
     line: int
     reason: str
 
 
 def read_settings(text: str, root: type[S]) -> tuple[S, tuple[ConfigProblem, ...]]:
-    """Parse a settings file. Invalid content raises no exception.
+    """Parse a settings file, collecting errors instead of raising them.
 
     Args:
         text: The TOML text.
-        root: The struct of the whole file, with one field per section.
+        root: The top-level settings struct, with one field per section.
 
     Returns:
-        The settings, with the default in place of each wrong value, and the problems.
+        The settings, with each invalid value replaced by its default, and the problems found.
     """
     data, problems = _parse_valid_lines(text)
     try:
@@ -52,12 +52,12 @@ def read_settings(text: str, root: type[S]) -> tuple[S, tuple[ConfigProblem, ...
 
 
 def is_valid(path: tuple[str, ...], value: object, root: type[Struct]) -> bool:
-    """Return whether a settings file can have this value.
+    """Return whether `value` is valid for the setting at `path`.
 
     Args:
         path: The section and the key, such as ("window", "theme").
         value: The value as parsed from TOML, or from `Setting.as_toml`.
-        root: The struct of the whole file.
+        root: The top-level settings struct.
     """
     for name in reversed(path):
         value = {name: value}
@@ -72,8 +72,8 @@ def example_text(root: type[Struct], introduction: str) -> str:
     """Return the TOML text of a new settings file, with each setting's help and default value as comments.
 
     Args:
-        root: The struct of the whole file, with one field per section.
-        introduction: The sentences for the comment at the top, without `#`.
+        root: The top-level settings struct, with one field per section.
+        introduction: The text of the header comment, without `#`.
     """
     lines = _comment(f"{introduction} Remove the # before a line to set it. The value shown is the default.")
     for section in sections_of(root):
@@ -90,7 +90,7 @@ def _comment(text: str) -> list[str]:
 
 
 def _parse_valid_lines(text: str) -> tuple[dict[str, Any], list[ConfigProblem]]:
-    """Parse the text without the lines that are not TOML. If there are too many of them, return nothing."""
+    """Parse TOML, skipping and reporting invalid lines. Return empty data if there are too many errors."""
     lines = text.split("\n")
     problems: list[ConfigProblem] = []
     while len(problems) < _MAX_SYNTAX_ERRORS:
@@ -102,7 +102,7 @@ def _parse_valid_lines(text: str) -> tuple[dict[str, Any], list[ConfigProblem]]:
             if not lines[first]:
                 break
             last = first + 1
-            # Without their header, the keys of a table would belong to the table before.
+            # Skip the whole table after an invalid header, or its keys would end up in the previous table.
             while _is_header(lines[first]) and last < len(lines) and not _is_header(lines[last]):
                 last += 1
             lines[first:last] = [""] * (last - first)
@@ -123,7 +123,7 @@ def _values(data: Mapping[str, Any], parent: tuple[str, ...] = ()) -> Iterator[t
 
 
 def _problem(path: tuple[str, ...], text: str, root: type[Struct]) -> ConfigProblem:
-    """Explain why the value at this path is wrong."""
+    """Explain why the key or value at `path` is invalid."""
     sections = {section.name: section for section in sections_of(root)}
     section = sections.get(path[0])
     keys = {name: [setting.path[-1] for setting in other.settings] for name, other in sections.items()}

@@ -1,9 +1,11 @@
-"""The declaration of a setting at its field, for both programs. Files, examples, docs and the dialog all use it.
+"""Introspect settings that are declared as annotated struct fields.
 
     class Window(Struct, frozen=True, forbid_unknown_fields=True):
         theme: Annotated[Theme, setting_info("Theme", "Help text.", choices={...})] = "system"
 
-These types have a control in the dialog: bool, int and float (with limits), str (with a pattern), a Literal, a
+Both executables use these declarations for their settings files, examples, docs and the Settings dialog.
+
+The dialog has controls for these types: bool, int and float (with limits), str (with a pattern), a Literal, a
 frozenset of a Literal, and a mapping from names to any of them.
 """
 
@@ -21,7 +23,7 @@ class Setting(Struct, frozen=True):
     Attributes:
         path: The section and the key in the file, such as ("window", "theme").
         type: The type of the value, with its limits.
-        default: The value if the file has none.
+        default: The default value.
         about: One or two sentences of help.
         unit: The text shown after a number.
         example: A value in TOML syntax; for a table, a whole line.
@@ -42,17 +44,17 @@ class Setting(Struct, frozen=True):
     is_computed: bool = False
 
     def of(self, settings: object) -> Any:
-        """Return this setting's value in `settings`, which is the struct of the whole file."""
+        """Return this setting's value in `settings`, the top-level settings struct."""
         for name in self.path:
             settings = getattr(settings, name)
         return settings
 
     def as_toml(self, value: object) -> Any:
-        """Return a value as it is written in the file. A set becomes a list in the order of its choices."""
+        """Convert a value to its TOML representation. A set becomes a list, ordered like the setting's choices."""
         return _as_toml(self.type, value)
 
     def as_lines(self) -> list[str]:
-        """Return the lines of the file that set the default value, or the example if the setting is a table."""
+        """Return the TOML lines that set the default value, or the example if the setting is a table."""
         if isinstance(self.type, inspect.DictType):
             return [f"[{'.'.join(self.path)}]", self.example]
         if self.default is None:  # TOML has no null
@@ -61,7 +63,7 @@ class Setting(Struct, frozen=True):
 
     @property
     def wanted(self) -> str:
-        """The valid values as a clause, for example “a whole number from 1 to 3650”."""
+        """A description of the valid values, such as “a whole number from 1 to 3650”."""
         if self.example and isinstance(self.type, inspect.StrType):
             return f"a string like {self.example}"
         return _valid_values(self.type)
@@ -73,7 +75,7 @@ class Section(Struct, frozen=True):
     Attributes:
         name: The table's name in the file, such as "window".
         title: The heading that the user sees.
-        about: The help text; "" for none.
+        about: The help text, or "" for none.
         settings: The table's settings.
     """
 
@@ -98,7 +100,7 @@ def settings_of(root: type[Struct]) -> dict[tuple[str, ...], Setting]:
 
 
 def _valid_values(of: inspect.Type) -> str:
-    """Return the valid values of a type as a clause."""
+    """Describe a type's valid values for use in help text and error messages."""
     match of:
         case inspect.LiteralType(values=values):
             return f"one of {_quoted(values)}"
@@ -145,7 +147,7 @@ def _setting(section: str, field: inspect.Field) -> Setting:
 
 
 def _in_order(of: inspect.Type, values: tuple[str, ...]) -> inspect.Type:
-    """Return the type with the values of its Literal in the order of their declaration."""
+    """Return the type with its Literal values in declaration order."""
     # WORKAROUND(msgspec 0.23): `inspect` sorts the values. Remove this function when it keeps their order.
     match of:
         case inspect.LiteralType():

@@ -1,4 +1,4 @@
-"""All settings with their default values. `settings.toml` has only those that the user changed."""
+"""Application settings and their defaults. `settings.toml` stores only the values that the user has changed."""
 
 from collections.abc import Mapping
 from datetime import datetime, timedelta
@@ -34,7 +34,7 @@ _DAY_NAMES: Final = {
 
 
 class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
-    """The section [window]."""
+    """The [window] section of `settings.toml`."""
 
     theme: Annotated[
         ThemeChoice,
@@ -61,7 +61,7 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
-    """The section [recording]."""
+    """The [recording] section of `settings.toml`."""
 
     keep_days: Annotated[
         int,
@@ -93,7 +93,7 @@ class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
-    """The section [alerts]."""
+    """The [alerts] section of `settings.toml`."""
 
     kinds: Annotated[
         frozenset[AlertKind],
@@ -170,7 +170,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
     ] = {}
 
     def __repr__(self) -> str:
-        # The URLs are secrets, and the arguments of the command can contain one.
+        # The URLs are secret, and the command's arguments may contain secrets too.
         fields = (name for name in self.__struct_fields__ if name not in {"webhook", "command", "heartbeat"})
         return f"AlertSettings({', '.join(f'{name}={getattr(self, name)!r}' for name in fields)})"
 
@@ -179,7 +179,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
         Args:
             kind: The kind of alert.
-            saved_id: The `SavedCluster.id`; "" for a cluster that is not saved. Its entry in `clusters`, if any,
+            saved_id: The `SavedCluster.id`, or "" for a cluster that is not saved. Its entry in `clusters`, if any,
                 replaces `kinds`.
         """
         return kind in self.clusters.get(saved_id, self.kinds)
@@ -199,7 +199,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Settings(Struct, frozen=True, forbid_unknown_fields=True):
-    """The whole file. A new section is one more field here."""
+    """The top-level settings struct, with one field per section of `settings.toml`."""
 
     window: Annotated[WindowSettings, setting_info("Window")] = WindowSettings()
     recording: Annotated[

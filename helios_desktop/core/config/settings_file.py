@@ -1,4 +1,7 @@
-"""`settings.toml`: only the settings that the user changed. People may edit it; a problem affects only its own line."""
+"""Read and update `settings.toml`.
+
+The file stores only non-default values. Users may edit it by hand, and an error affects only its own line.
+"""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -25,14 +28,14 @@ INTRODUCTION: Final = (
 
 
 class SettingsError(Exception):
-    """A setting was not written. The message is a sentence with what to do next."""
+    """A setting could not be saved. The user-facing message includes the next step."""
 
 
 class SettingsFile:
-    """The settings file in one folder. If a call raises, the file is unchanged.
+    """Reader and writer for `settings.toml`. A failed call leaves the file unchanged.
 
     Args:
-        folder: The folder of `settings.toml`; None for the user's configuration folder.
+        folder: The folder containing `settings.toml`. Defaults to the user's configuration folder.
     """
 
     def __init__(self, folder: Path | None = None) -> None:
@@ -50,7 +53,7 @@ class SettingsFile:
         return read_settings(text, Settings)
 
     def put(self, path: tuple[str, ...], value: object) -> None:
-        """Write the value of a setting. The default value removes its line.
+        """Save a setting, or remove its line if the value is the default.
 
         If there is no file yet, it is created with an explanation of every setting.
 
@@ -77,7 +80,7 @@ class SettingsFile:
             write_atomically(self.path, changed.encode())
 
     def begin(self) -> None:
-        """Create the file with an explanation of every setting, if there is none, so that an editor can open it.
+        """Create the file from a commented template if it does not exist, so that an editor can open it.
 
         Raises:
             SettingsError: `settings.toml` cannot be locked or written.

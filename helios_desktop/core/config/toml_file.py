@@ -1,4 +1,4 @@
-"""TOML files that people also edit: reading with line numbers, and changes that keep comments and formatting."""
+"""Parse and edit TOML files, reporting errors by line and preserving the user's comments and formatting."""
 
 import contextlib
 import difflib
@@ -15,22 +15,22 @@ from helios_desktop.core.system.atomic_file import DISK_FULL
 from helios_system.root_safety import UntrustedError, check_trusted, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
-"""A change takes some milliseconds."""
+"""Maximum time to wait for the file lock. An edit takes only a few milliseconds."""
 UNTRUSTED_ADVICE: Final = "Run the program as that user, or move the file to a folder that only root can change."
 _MAX_LISTED_KEYS: Final = 20
 _SYNTAX_ERROR: Final = re.compile(r"(?P<reason>.*) \(at (line (?P<line>\d+), column \d+|end of document)\)", re.DOTALL)
 
 
 class FileError(Exception):
-    """The file cannot be read. The message is a sentence with the path and what to do next.
+    """A configuration file cannot be read. The user-facing message includes the path and the next step.
 
     Args:
         path: The file.
-        reason: What is wrong, and what to do next, such as "no such file. Check the path."
-        line: The first wrong line; None if the whole file cannot be read.
+        reason: The problem and the next step, such as "no such file. Check the path."
+        line: The first invalid line, or None if the whole file cannot be read.
 
     Attributes:
-        line: The first wrong line, counted from 1; 1 if the whole file cannot be read.
+        line: The first invalid line (1-based), or 1 if the whole file cannot be read.
         reason: The message without the path and the line.
     """
 
@@ -42,10 +42,10 @@ class FileError(Exception):
 
 
 class TomlSyntaxError(ValueError):
-    """A text is not valid TOML.
+    """The input is not valid TOML.
 
     Args:
-        line: The first wrong line, counted from 1. It is also an attribute.
+        line: The first invalid line (1-based). Also available as an attribute.
         reason: The message, as a clause such as "a number is too long, or nested too deeply".
     """
 
@@ -55,16 +55,16 @@ class TomlSyntaxError(ValueError):
 
 
 class EditError(ValueError):
-    """A TOML text cannot be edited. The message is a clause, such as "its formatting is not supported"."""
+    """A TOML document cannot be edited. The message is a clause, such as "its formatting is not supported"."""
 
 
 def config_path(name: str, folder: Path | None) -> Path:
-    """Return the path of a file such as "settings.toml" in `folder`; None means the user's configuration folder."""
+    """Return the path of the named file in `folder`, which defaults to the user's configuration folder."""
     return (folder or Path(platformdirs.user_config_dir("helios-desktop", appauthor=False))) / name
 
 
 def read_config_text(path: Path, *, must_exist: bool = False) -> str:
-    """Return the text of a UTF-8 file, with its line ends unchanged; "" if the file is missing.
+    """Read a UTF-8 file, preserving its line endings. Return "" if the file is missing.
 
     Raises:
         FileError: The file is unreadable, is not UTF-8, or is missing and `must_exist` is set. As root, also if another
@@ -89,14 +89,14 @@ def read_config_text(path: Path, *, must_exist: bool = False) -> str:
 
 @contextlib.contextmanager
 def file_lock(path: Path, make_error: Callable[[str, str], Exception]) -> Iterator[None]:
-    """Let one program at a time read the file, change it and write it back.
+    """Hold an inter-process lock for a read-modify-write cycle on the file.
 
     Args:
         path: The file to protect. Its folder is created if needed.
-        make_error: Makes the exception to raise from a reason and a sentence of advice. Called for any OSError, also
-            one in the `with` block, and after waiting for more than `LOCK_TIMEOUT_S`.
+        make_error: Builds the exception to raise from a reason and a hint. Called for any `OSError`, including one
+            raised in the `with` block, and if the lock is not acquired within `LOCK_TIMEOUT_S`.
     """
-    from filelock import FileLock  # noqa: PLC0415 - rarely needed, and it would slow down the start
+    from filelock import FileLock  # noqa: PLC0415 - rarely needed, and it would slow down startup
 
     try:
         path = resolve_output(path)
@@ -110,7 +110,7 @@ def file_lock(path: Path, make_error: Callable[[str, str], Exception]) -> Iterat
 
 
 def parse(text: str) -> dict[str, Any]:
-    """Return the values of a TOML text. Raises `TomlSyntaxError` for any text that is not TOML."""
+    """Parse a TOML document. Raises `TomlSyntaxError` for any invalid input."""
     try:
         return tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
@@ -121,14 +121,14 @@ def parse(text: str) -> dict[str, Any]:
         last = text.removesuffix("\n").count("\n") + 1
         raise TomlSyntaxError(int(found["line"]) if found and found["line"] else last, reason) from None
     except (ValueError, RecursionError):
-        # These are limits of Python, and its errors have no line number. Only a very long line can exceed them.
+        # These errors come from Python's own limits and have no line number. Only a very long line can trigger them.
         lines = text.split("\n")
         longest = max(range(len(lines)), key=lambda number: len(lines[number]))
         raise TomlSyntaxError(longest + 1, "a number is too long, or nested too deeply") from None
 
 
 def line_of(text: str, path: Sequence[str]) -> int:
-    """Return the line number, from 1, of a key or table; if it is missing, that of its nearest parent, or else 1.
+    """Return the 1-based line number of a key or table, falling back to its nearest parent and then to 1.
 
     Args:
         text: The TOML text.
@@ -151,7 +151,7 @@ def line_of(text: str, path: Sequence[str]) -> int:
 
 
 def _path_in(line: str) -> tuple[str, ...]:
-    """Return the path that a header or a key of one line names; empty if the line is neither."""
+    """Return the key path of a table header or assignment line, or () if the line is neither."""
     try:
         value: Any = tomllib.loads(line.strip())
     except (ValueError, RecursionError):
@@ -164,7 +164,7 @@ def _path_in(line: str) -> tuple[str, ...]:
 
 
 def unknown_key(key: str, known: Sequence[str]) -> str:
-    """Return an error message for an unknown key, which suggests the most similar known one."""
+    """Return an error message for an unknown key, suggesting the closest known key."""
     nearest = difflib.get_close_matches(key, known, 1)
     if nearest:
         return f"Unknown key “{key}”; did you mean “{nearest[0]}”?"
@@ -174,7 +174,7 @@ def unknown_key(key: str, known: Sequence[str]) -> str:
 
 
 def with_entry(text: str, path: Sequence[str], entry: Mapping[str, object]) -> str:
-    """Return a TOML text in which one table has exactly these values. Comments are kept.
+    """Return the TOML document with one table's contents replaced, preserving comments.
 
     Args:
         text: The whole file.
@@ -188,7 +188,7 @@ def with_entry(text: str, path: Sequence[str], entry: Mapping[str, object]) -> s
 
 
 def with_changes(text: str, path: Sequence[str], changes: Mapping[str, object]) -> str:
-    """Return a TOML text with some keys of one table changed. Other keys and comments are kept.
+    """Return the TOML document with some keys in one table changed, preserving other keys and comments.
 
     Args:
         text: The whole file.
@@ -215,7 +215,7 @@ def without_table(text: str, section: str, name: str) -> str:
     Raises:
         EditError: The text is not valid TOML, or an entry of `section` has no table header of its own.
     """
-    import tomlkit  # noqa: PLC0415 - rarely needed, and it would slow down the start
+    import tomlkit  # noqa: PLC0415 - rarely needed, and it would slow down startup
     from tomlkit.items import Comment, Table, Whitespace  # noqa: PLC0415 - see above
 
     tables = _table(_parsed(text), (section,))
@@ -230,7 +230,7 @@ def without_table(text: str, section: str, name: str) -> str:
         raise EditError(f"not every entry has a table like [{section}.name]")
     parent_entry = before.pop()
     for _key, table in entries.values():
-        # WORKAROUND(tomlkit 0.15): the comment above a table is the end of the table before it.
+        # WORKAROUND(tomlkit 0.15): the comment above a table is parsed as part of the previous table.
         # Remove this when such a comment moves with its table.
         comment = ""
         while before and isinstance(before[-1][1], Comment):
@@ -251,7 +251,7 @@ def _edited(text: str, path: Sequence[str], changes: Mapping[str, object]) -> st
     import tomlkit  # noqa: PLC0415 - see above
     from tomlkit.exceptions import TOMLKitError  # noqa: PLC0415 - see above
 
-    # TOML has arrays, which are read as lists.
+    # TOML arrays are parsed as lists, so convert tuples before comparing.
     changes = {key: list(value) if isinstance(value, tuple) else value for key, value in changes.items()}
     wanted = _parsed(text)
     values = _table(wanted, path)
@@ -293,7 +293,7 @@ def _add(table: Any, key: str, value: object) -> None:
 
 
 def _remove(table: Any, key: str) -> None:
-    """Remove a key. The comment behind its value stays, as a line of its own."""
+    """Remove a key, keeping its trailing comment as a standalone line."""
     import tomlkit  # noqa: PLC0415 - see above
 
     body = table.value.body
@@ -312,7 +312,7 @@ def _parsed(text: str) -> dict[str, Any]:
 
 
 def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
-    """Return the table `path` within `data`, which is created if needed. Raises `EditError` if it is a value."""
+    """Return the table at `path` in `data`, creating it if needed. Raises `EditError` if it is not a table."""
     for name in path:
         data = data.setdefault(name, {})
         if not isinstance(data, dict):
@@ -321,7 +321,7 @@ def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
 
 
 def _with_line_ends(changed: str, text: str) -> str:
-    """Return the changed text with the line ends of the original."""
+    """Convert `changed` to the line endings used in the original `text`."""
     # WORKAROUND(tomlkit 0.15): new lines end without a carriage return.
-    # Remove this function when they get the line ends of their document.
+    # Remove this function when they use their document's line endings.
     return re.sub(r"\r?\n", "\r\n", changed) if "\r\n" in text else changed
