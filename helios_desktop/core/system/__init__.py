@@ -1,1 +1,1 @@
-"""What depends on the operating system or the event loop: files, tasks, threads, the log, and running as root."""
+"""Operating system and event loop utilities: files, processes, threads, terminals and logging."""

@@ -1,4 +1,4 @@
-"""Writes a file completely or not at all."""
+"""Atomic file writes."""
 
 import contextlib
 import errno
@@ -15,7 +15,7 @@ _NOT_FOUND: Final = frozenset({errno.ENOENT, errno.ENOTDIR})
 
 
 class ExportError(Exception):
-    """Nothing was written. The message is a sentence with the path, the cause and the next step."""
+    """An export failed and nothing was written. The user-facing message gives the path, cause and next step."""
 
 
 class ExportCancelled(ExportError):  # noqa: N818 - a cancelled export is not an error
@@ -26,10 +26,10 @@ class ExportCancelled(ExportError):  # noqa: N818 - a cancelled export is not an
 
 
 class AtomicFile:
-    """Writes to a temporary file in the same folder, which replaces `path` in `commit`.
+    """Context manager that writes to a temporary sibling file and atomically replaces `path` on `commit`.
 
-    Without `commit` the temporary file is deleted, and an existing file stays unchanged. Only the user can read a
-    new file. All methods raise OSError; `write_error` turns it into a sentence.
+    Without `commit` the temporary file is deleted, and an existing file stays unchanged. New files are readable only by
+    their owner. All methods may raise `OSError`, which `write_error` converts to a user-facing error.
 
     Within the `with` block, write the content, then call `sync` and `commit`.
 
@@ -57,7 +57,7 @@ class AtomicFile:
         self.file.write(text.encode("utf-8", "backslashreplace"))
 
     def sync(self) -> None:
-        """Flush the file to disk, give it the target's permissions and close it. `commit` only has to rename it."""
+        """Flush the file to disk, copy the target's permissions and close it, leaving only the rename to `commit`."""
         self.file.flush()
         os.fsync(self.file.fileno())
         keep_permissions(self._path, self.file.fileno())
@@ -75,7 +75,7 @@ class AtomicFile:
 
 
 def write_atomically(path: Path, content: bytes) -> None:
-    """Write a whole file with `AtomicFile`, and create its folder if necessary. Raises OSError."""
+    """Write `content` to a file atomically, creating its folder if necessary. Raises `OSError`."""
     resolve_output(path).parent.mkdir(parents=True, exist_ok=True)
     with AtomicFile(path) as target:
         target.file.write(content)
@@ -84,7 +84,7 @@ def write_atomically(path: Path, content: bytes) -> None:
 
 
 def check_writable(path: Path) -> None:
-    """Raise `ExportError` if `path` cannot be written, before any data is collected for it."""
+    """Raise `ExportError` if `path` is not writable. Use this to fail early, before collecting any data."""
     try:
         with AtomicFile(path):
             pass
@@ -104,7 +104,7 @@ def check_not_source(path: Path, source: Path) -> None:
 
 
 def write_error(path: Path, error: OSError) -> ExportError:
-    """Return the error to show after writing to `path` failed."""
+    """Convert an `OSError` from writing `path` to a user-facing `ExportError`."""
     reason = error.strerror or str(error)
     if error.errno in DISK_FULL:
         message = f"Cannot write {path}: the disk is full. Free some space, or choose another folder."
@@ -122,12 +122,12 @@ def write_error(path: Path, error: OSError) -> ExportError:
 
 
 def _resolve_target(path: Path) -> Path:
-    """Return the file to replace: for a link its target, so that the link remains. Raises OSError."""
+    """Return the file to replace, resolving symlinks so that they are preserved. Raises `OSError`."""
     # Check before links are resolved: the pipe behind /dev/stdout has no path that could be checked.
     if path.is_dir():
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR))
     if path.exists() and not path.is_file():
-        # If root renames a file to the path of a device, the device is gone.
+        # As root, renaming a file over a device node would destroy the node.
         raise OSError(errno.EINVAL, "it is a device or a pipe")
     target = resolve_output(path)
     if is_locked(target):
@@ -139,5 +139,5 @@ def _is_same_file(path: Path, other: Path) -> bool:
     try:
         return path.samefile(other)
     except OSError:
-        # One of them does not exist yet. SQLite would use a new file of that name as its own.
+        # One of the files does not exist yet, but SQLite would treat a new file with that name as its own.
         return os.path.realpath(path) == os.path.realpath(other)

@@ -1,4 +1,4 @@
-"""What both programs add to click: checks of the arguments, and output that never ends in a traceback."""
+"""Click extensions shared by both executables: stricter argument checks and graceful handling of output errors."""
 
 import errno
 import io
@@ -16,7 +16,7 @@ from helios_system.compat import IS_WINDOWS
 
 
 class OutputError(click.ClickException):
-    """The output cannot be written, for example because the disk is full. A closed pipe is not such an error."""
+    """The output cannot be written, for example because the disk is full. Not raised for a closed pipe."""
 
 
 class Command(click.Command):
@@ -26,7 +26,7 @@ class Command(click.Command):
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse the arguments, and return those that are left. Raises `click.UsageError` and `OutputError`."""
+        """Parse the arguments and return any leftovers. Raises `click.UsageError` and `OutputError`."""
         if not ctx.resilient_parsing:
             check_option_values(self, args)
         with collected_output():
@@ -38,13 +38,13 @@ class Group(Command, click.Group):
 
 
 def run_program(program: click.Command, name: str, arguments: Sequence[str] | None, **extra: Any) -> Any:
-    """Run a click command, and leave the printing of errors to the caller.
+    """Run a click command, leaving error reporting to the caller.
 
     Args:
         program: The top-level command.
         name: The program's name, for the usage text and for shell completion.
-        arguments: The command line without the program's name; None for `sys.argv[1:]`.
-        **extra: Passed to the command's `click.DerivedRowBuilder`.
+        arguments: The command line without the program's name, or None for `sys.argv[1:]`.
+        **extra: Passed to the command's `click.Context`.
 
     Returns:
         The result of the command, or the exit code after an option such as `--help`.
@@ -52,7 +52,7 @@ def run_program(program: click.Command, name: str, arguments: Sequence[str] | No
     Raises:
         click.ClickException: The command line is invalid, or the command has failed.
         click.Abort: The user has interrupted the command.
-        SystemExit: The shell asked for completion, which is done.
+        SystemExit: A shell completion request was handled.
     """
     variable = completion_variable(name)
     if not os.environ.get(variable):
@@ -75,7 +75,7 @@ def completion_variable(name: str) -> str:
 
 
 def check_option_values(command: click.Command, args: Sequence[str]) -> None:
-    """Raise `click.UsageError` if an option is followed by another one instead of its value.
+    """Raise `click.UsageError` if an option is followed by another option instead of its value.
 
     For `--out --force`, click would write a file named “--force”. `args` are the unparsed arguments of `command`.
     """
@@ -88,7 +88,7 @@ def check_option_values(command: click.Command, args: Sequence[str]) -> None:
 
 @contextmanager
 def collected_output() -> Iterator[None]:
-    """Collect what is printed, and write it to standard output at the end. Raises `OutputError`."""
+    """Buffer standard output and write it when the block exits. Raises `OutputError`."""
     printed = io.StringIO()
     try:
         with redirect_stdout(printed):
@@ -104,7 +104,7 @@ def write_output(stream: TextIO, text: str) -> bool:
         text = plain_numbers(text).replace("µs", "us")
     encoding = stream.encoding or "utf-8"
     try:
-        # Characters that the encoding does not have become question marks.
+        # Replace unencodable characters with question marks.
         stream.write(text.encode(encoding, "replace").decode(encoding))
         stream.flush()
     except OSError as error:
@@ -114,7 +114,7 @@ def write_output(stream: TextIO, text: str) -> bool:
 
 
 def is_utf_8(stream: TextIO) -> bool:
-    """Return whether the stream can show all characters."""
+    """Return whether the stream's encoding is UTF-8."""
     return (stream.encoding or "utf-8").lower() in {"utf-8", "utf8"}
 
 

@@ -1,4 +1,4 @@
-"""Keeps a name server that does not respond from delaying other lookups, or the end of the process."""
+"""Prevent hung DNS lookups from blocking other lookups or shutdown."""
 
 import asyncio
 import socket
@@ -8,7 +8,7 @@ from typing import Any
 
 
 def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
-    """Replace the loop's `getaddrinfo`, so that a hanging DNS lookup delays neither other lookups nor the exit.
+    """Replace the loop's `getaddrinfo` so that a hung DNS lookup cannot block other lookups or shutdown.
 
     Call it once per loop, before any connection is made. It also applies to aiohttp.
     """
@@ -18,7 +18,7 @@ def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
 
 
 class _Lookups:
-    """Looks up each name in a thread of its own, and only once at a time.
+    """Resolver that runs each lookup in its own daemon thread and deduplicates concurrent identical lookups.
 
     A lookup cannot be cancelled, and takes many seconds if a name server does not respond. uvloop runs only two at a
     time, so the members of one cluster would block all others.
@@ -49,7 +49,7 @@ class _Lookups:
     def _look_up(self, query: tuple[Any, ...], result: Future[Any]) -> None:
         try:
             result.set_result(socket.getaddrinfo(*query))
-        except Exception as error:  # noqa: BLE001 - the callers raise it
+        except Exception as error:  # noqa: BLE001 - propagated to the callers
             result.set_exception(error)
         finally:
             del self._running[query]

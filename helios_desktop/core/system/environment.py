@@ -10,7 +10,7 @@ from helios_system.root_safety import use_own_folders
 
 def prepare_environment() -> None:
     """Ensure a usable, safe home directory, and keep numpy from starting a thread pool."""
-    # Nothing here multiplies matrices, but numpy would start a thread per core for that, which takes a while.
+    # We never multiply matrices, and starting numpy's BLAS thread for each core slows down startup.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     if not IS_WINDOWS and not os.environ.get("HOME", "").startswith("/"):
         os.environ["HOME"] = _home()
@@ -23,5 +23,5 @@ def _home() -> str:
     try:
         return str(Path.home())
     except RuntimeError:
-        # There is no entry in /etc/passwd either, so settings have their defaults, and nothing can be saved.
+        # There is no /etc/passwd entry either. Default settings will apply, and nothing can be saved.
         return "/nonexistent"

@@ -1,7 +1,7 @@
-"""Files that belong together: their size, how they are renamed and deleted, and the lock of their writer.
+"""Measure, rename, delete and lock SQLite databases together with their sidecar files.
 
-While SQLite writes a file, it keeps other files beside it. They must be moved and deleted with it: SQLite would apply a
-write-ahead log that is left behind to the next file of that name.
+Sidecar files must be moved and deleted along with the database. Otherwise, SQLite would apply a leftover write-ahead
+log to the next file with the same name.
 """
 
 import secrets
@@ -16,13 +16,13 @@ if TYPE_CHECKING:
 
 WAL_SUFFIX: Final = "-wal"
 LOCK: Final = ".lock"
-"""The lock belongs to the name of a file, not to its contents, so it does not move with the file."""
+"""Lock file suffix. The lock protects a path rather than its contents, so it is not moved with the file."""
 PARTS: Final = (WAL_SUFFIX, "-shm", "-journal", "")
-"""Files with these suffixes belong together. The main file is last: a new file must never find an old log."""
+"""Suffixes of a database's files. The main file comes last, so that a new database never finds a stale WAL."""
 
 
 def size_of(path: Path) -> int:
-    """Return the size of a file and its write-ahead log in bytes, 0 if there is none."""
+    """Return the combined size of a file and its write-ahead log in bytes. Missing files count as 0."""
     sizes = 0
     for ending in ("", WAL_SUFFIX):
         with suppress(OSError):
@@ -35,29 +35,29 @@ def temporary_sibling(path: Path, ending: str) -> Path:
 
     The name is never too long for the file system.
     """
-    # A name can have 255 bytes, and a character up to 4.
+    # File names are limited to 255 bytes, and a character takes up to 4.
     return path.with_name(f".{path.name[:40]}.{secrets.token_hex(4)}{ending}")
 
 
 def rename(path: Path, new: Path) -> None:
-    """Rename a file and those that SQLite keeps beside it. Raises OSError."""
+    """Rename a file and its SQLite sidecar files. Raises `OSError`."""
     for ending in PARTS:
         with suppress(FileNotFoundError):
             Path(f"{path}{ending}").rename(f"{new}{ending}")
 
 
 def remove(path: Path) -> None:
-    """Delete a file and its SQLite side files, such as the write-ahead log. Any `OSError` is ignored."""
+    """Delete a file and its SQLite sidecar files, such as the write-ahead log. Any `OSError` is ignored."""
     for ending in PARTS:
         with suppress(OSError):
             Path(f"{path}{ending}").unlink(missing_ok=True)
 
 
 def move_existing(path: Path) -> Path | None:
-    """Rename a database and SQLite's companion files to a hidden name in the same folder. Raises OSError.
+    """Rename a database and its sidecar files to a hidden name in the same folder. Raises OSError.
 
     Returns:
-        The hidden path, for `restore_moved`; None if none of the files exists.
+        The hidden path to pass to `restore_moved`, or None if none of the files exists.
     """
     if not any(Path(f"{path}{ending}").exists() for ending in PARTS):
         return None
@@ -86,9 +86,9 @@ def restore_moved(old: Path, path: Path) -> bool:
 
 
 class WriterLock:
-    """Makes sure that a file has one writer. Call `acquire` before writing, and `release` afterwards.
+    """Inter-process lock that limits a file to a single writer.
 
-    The system also releases the lock when the process ends.
+    Call `acquire` before writing and `release` afterwards. The OS also releases the lock when the process exits.
 
     Args:
         path: The file to protect. The lock is a second file with the suffix ".lock".
@@ -100,7 +100,7 @@ class WriterLock:
         self._inode: tuple[int, int] | None = None
 
     def acquire(self) -> bool:
-        """Acquire the lock without waiting, or keep it. Creates the folder if necessary.
+        """Acquire the lock without blocking, creating its folder if necessary. Succeeds if already held.
 
         Returns:
             False if another writer holds the lock.
@@ -108,7 +108,7 @@ class WriterLock:
         Raises:
             OSError: The folder or the lock file cannot be created.
         """
-        # Imported in the writer's thread, so that the window opens sooner.
+        # Import lazily on the writer thread to speed up GUI startup.
         from filelock import FileLock, Timeout  # noqa: PLC0415 - see above
 
         resolve_output(self._path).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -144,13 +144,13 @@ def is_locked(path: Path) -> bool:
 
 
 def remove_lock(path: Path) -> None:
-    """Delete the lock file that belongs to `path`, and ignore errors. No process must hold the lock."""
+    """Delete the lock file for `path`, ignoring errors. The lock must not be held by any process."""
     with suppress(OSError):
         Path(f"{path}{LOCK}").unlink(missing_ok=True)
 
 
 def inode_of(path: Path) -> tuple[int, int] | None:
-    """Return device and inode, which differ between files that had the same name. None if there is no file."""
+    """Return a file's (device, inode), or None if it is missing. Used to detect that a file was replaced."""
     try:
         found = path.stat()
     except OSError:

@@ -8,7 +8,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final, TextIO
 
 _MAX_LINE_BYTES: Final = 4096
-"""A terminal accepts no longer line."""
+"""Maximum line length that a terminal accepts."""
 # Positions in the result of `termios.tcgetattr`
 _INPUT_MODES: Final = 0
 _LOCAL_MODES: Final = 3
@@ -18,7 +18,7 @@ if sys.platform == "win32":
     import getpass
 
     async def read_password(_descriptor: int, out: TextIO, text: str) -> str:
-        """Write the text, and return the next line. The loop cannot wait for a console, so this blocks it."""
+        """Show a prompt and read one line without echo. Blocks the event loop, which cannot poll a console."""
         return getpass.getpass(text, out)
 else:
     import termios
@@ -32,7 +32,7 @@ else:
             text: The prompt.
 
         Returns:
-            The line without its end; "" at the end of the input, or if the terminal was closed.
+            The line without its newline, or "" on EOF or if the terminal was closed.
         """
         loop = asyncio.get_running_loop()
         is_readable = asyncio.Event()
@@ -58,17 +58,17 @@ else:
 
     @contextmanager
     def _line_input(descriptor: int) -> Iterator[None]:
-        """Let the terminal collect one line without echo.
+        """Temporarily put the terminal in canonical mode with echo disabled.
 
-        What was typed before is discarded, since it is no answer. So is the rest at the end, or the shell would get a
-        part of a password.
+        Pending input is discarded on entry, because it predates the prompt, and on exit, so that the shell never
+        receives part of a password.
         """
         before = termios.tcgetattr(descriptor)
         modes = termios.tcgetattr(descriptor)
         modes[_INPUT_MODES] |= termios.ICRNL
         modes[_LOCAL_MODES] |= termios.ICANON
         modes[_LOCAL_MODES] &= ~(termios.ECHO | termios.ECHONL)
-        # After Ctrl-Z and `fg`, the terminal would show the secret.
+        # Disable Ctrl-Z, because the terminal would echo the password after `fg`.
         modes[_CHARACTERS][termios.VSUSP] = os.fpathconf(descriptor, "PC_VDISABLE")
         _discard_input_and_set(descriptor, modes)
         try:

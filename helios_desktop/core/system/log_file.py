@@ -1,6 +1,6 @@
-"""The program's log: one file that all processes of the user share, and that users attach to bug reports.
+"""The application log file, which is shared by all of a user's processes and attached to bug reports.
 
-Numbers and enumerated values are written as they are, and all other values in quotation marks, without secrets.
+Numbers and enum values are logged unquoted. All other values are quoted, with secrets redacted.
 """
 
 import logging
@@ -23,10 +23,10 @@ from helios_desktop.core.system.version import PROGRAM
 
 LEVELS: Final = ("debug", "info", "warning", "error")
 MAX_BYTES: Final = 1_000_000
-"""The log is rotated at this size. One older file is kept."""
+"""Size at which the log is rotated. One backup is kept."""
 LOCK_TIMEOUT_S: Final = 1.0
 _LOGGERS: Final = {"helios_desktop": logging.DEBUG, "helios_system": logging.DEBUG, "helios_gateway": logging.WARNING}
-"""Each logger has its own lowest level. The demo's gateway would log each request."""
+"""Minimum level for each logger. The demo gateway would otherwise log every request."""
 _SECRETS: Final = (
     re.compile(r"(?i)\b(?:bearer|basic)\s+\S+"),
     re.compile(r"(?i)(?:token|passw(?:or)?d|secret|authorization|cookie)[\"']?\s*[=:]\s*[^\s&;,]+"),
@@ -42,7 +42,7 @@ def log_path() -> Path:
 
 @contextmanager
 def logging_to(path: Path, level: str) -> Iterator[None]:
-    """Append the program's log records to a file within the `with` block.
+    """Append the application's log records to a file within the `with` block.
 
     Args:
         path: The log file. Its folder is created. If the file cannot be opened, the records are discarded.
@@ -53,7 +53,7 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         handler = _SharedFileHandler(path, encoding="utf-8")
     except OSError:
-        handler = logging.NullHandler()  # without any, Python writes warnings to stderr
+        handler = logging.NullHandler()  # without a handler, Python writes warnings to stderr
     handler.setFormatter(_LineFormatter())
     before = {name: logging.getLogger(name).level for name in _LOGGERS}
     for name, lowest in _LOGGERS.items():
@@ -70,9 +70,10 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
 
 
 class _SharedFileHandler(WatchedFileHandler):
-    """Appends to a file that only the user can read.
+    """Log handler for a file that is shared between processes and readable only by its owner.
 
-    Once it is full, one process copies and empties it, while the others wait. Windows cannot rename an open file.
+    To rotate the file, one process copies and truncates it while the others wait, because Windows cannot rename an open
+    file.
     """
 
     def _open(self) -> TextIOWrapper:
@@ -80,20 +81,20 @@ class _SharedFileHandler(WatchedFileHandler):
         return os.fdopen(descriptor, "a", encoding="utf-8", errors="backslashreplace")
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Write one line. If the disk is full or the folder gone, the record is lost."""
+        """Write a record, silently dropping it if the disk is full or the folder is missing."""
         with suppress(OSError):
             self._rotate()
         with suppress(OSError):
             super().emit(record)
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - logging's own name
-        """Do not write to stderr."""
+        """Ignore logging errors instead of printing them to stderr."""
 
     def _rotate(self) -> None:
         path = Path(self.baseFilename)
         if self.stream is None or os.fstat(self.stream.fileno()).st_size < MAX_BYTES:
             return
-        from filelock import FileLock  # noqa: PLC0415 - it takes a while to load, and is seldom needed
+        from filelock import FileLock  # noqa: PLC0415 - slow to import and rarely needed
 
         with FileLock(f"{path}.lock", timeout=LOCK_TIMEOUT_S):
             if path.stat().st_size >= MAX_BYTES:
@@ -102,10 +103,10 @@ class _SharedFileHandler(WatchedFileHandler):
 
 
 class _LineFormatter(logging.Formatter):
-    """One line per record; an exception adds its type and the lines of code that led to it, but not its text."""
+    """Formatter that writes one line per record, followed by any exception's type and stack, but not its message."""
 
     def format(self, record: logging.LogRecord) -> str:
-        """Return the line without its end."""
+        """Format the record without a trailing newline."""
         at = datetime.fromtimestamp(record.created, UTC).isoformat(timespec="milliseconds")
         values = record.args if isinstance(record.args, tuple) else ()
         message = str(record.msg) % tuple(map(_redacted, values)) if values else str(record.msg)
@@ -115,7 +116,7 @@ class _LineFormatter(logging.Formatter):
 
 
 def _redacted(value: object) -> object:
-    """Return a number or an enumerated value as it is; everything else as text in quotation marks without secrets."""
+    """Quote a log argument and redact any secrets in it. Numbers, enum names and type names are left unquoted."""
     match value:
         case int() | float():
             return value

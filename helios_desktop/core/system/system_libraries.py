@@ -1,4 +1,4 @@
-"""The system libraries that Qt needs on Linux, and the command that installs packages on this system.
+"""Check for the display and system libraries that Qt needs on Linux, and suggest an install command.
 
 `make` imports this file before it has installed anything, so it uses only the standard library.
 """
@@ -18,7 +18,7 @@ _INSTALL: Final = {
     "dnf": ("dnf install --assumeyes",),
     "pacman": ("pacman --sync --needed --noconfirm",),
 }
-"""These are the commands of Debian and Ubuntu, of Fedora, and of Arch. The last of each takes the packages."""
+"""Install commands for Debian/Ubuntu, Fedora and Arch. Package names are appended to the last command."""
 _ALWAYS: Final = {
     "libglib-2.0.so.0": ("libglib2.0-0", "glib2", "glib2"),
     "libGL.so.1": ("libgl1", "libglvnd-glx", "libglvnd"),
@@ -28,7 +28,7 @@ _ALWAYS: Final = {
     "libfontconfig.so.1": ("libfontconfig1", "fontconfig", "fontconfig"),
     "libgssapi_krb5.so.2": ("libgssapi-krb5-2", "krb5-libs", "krb5"),
 }
-"""Qt needs these libraries even without a display. Their packages are in the order of `_INSTALL`."""
+"""Libraries that Qt needs even without a display, mapped to their package names in `_INSTALL` order."""
 _BY_PLATFORM: Final = {
     "xcb": {
         "libxcb-cursor.so.0": ("libxcb-cursor0", "xcb-util-cursor", "xcb-util-cursor"),
@@ -42,7 +42,7 @@ _BY_PLATFORM: Final = {
     "wayland": {"libwayland-cursor.so.0": ("libwayland-cursor0", "libwayland-cursor", "wayland")},
 }
 _DISPLAYS: Final = {"wayland": "WAYLAND_DISPLAY", "xcb": "DISPLAY"}
-"""This is the variable of each platform plugin, in the order in which Qt tries them."""
+"""Display environment variable for each platform plugin, in the order in which Qt tries the plugins."""
 
 
 def has_display() -> bool:
@@ -60,7 +60,7 @@ def qt_platform() -> str:
 
 
 def display_problem() -> str:
-    """Return a sentence if the window's X server or compositor does not respond, otherwise "". X11 needs libxcb."""
+    """Return an error message if the X server or Wayland compositor is unreachable, or "". X11 requires libxcb."""
     platform = qt_platform() if sys.platform == "linux" else ""
     if platform.startswith("wayland"):
         return _wayland_problem()
@@ -82,7 +82,8 @@ def _wayland_problem() -> str:
 def _x11_problem() -> str:
     xcb = ctypes.CDLL("libxcb.so.1")
     xcb.xcb_connect.restype = ctypes.c_void_p
-    # The connection stays open: an X server without any client may reset, and refuses connections meanwhile.
+    # Keep the connection open: an X server may reset when its last client leaves, and refuses connections while
+    # resetting.
     has_failed = xcb.xcb_connection_has_error(ctypes.c_void_p(xcb.xcb_connect(None, None)))
     return f"Cannot connect to the display {os.environ.get('DISPLAY', '')}." if has_failed else ""
 
@@ -91,7 +92,7 @@ def missing_libraries() -> dict[str, str]:
     """Return the libraries that Qt needs with the current environment, but that cannot be loaded.
 
     Returns:
-        The package to install, by the library's file name, such as `{"libGL.so.1": "libgl1"}`. Empty except on Linux.
+        A mapping from library file name to package name, such as `{"libGL.so.1": "libgl1"}`. Empty except on Linux.
     """
     if sys.platform != "linux":
         return {}
@@ -100,12 +101,12 @@ def missing_libraries() -> dict[str, str]:
 
 
 def package_manager() -> str | None:
-    """Return "apt-get", "dnf" or "pacman", whichever is installed; None on other systems."""
+    """Return "apt-get", "dnf" or "pacman", whichever is installed, or None on other systems."""
     return next(filter(shutil.which, _INSTALL), None)
 
 
 def package_here(names: tuple[str, str, str]) -> str:
-    """Return the name of a package on this system, given those on Debian, Fedora and Arch. Debian's is the default."""
+    """Pick this system's package name from a (Debian, Fedora, Arch) tuple, defaulting to Debian's."""
     return dict(zip(_INSTALL, names, strict=True))[package_manager() or "apt-get"]
 
 
@@ -113,8 +114,8 @@ def install_command(packages: Iterable[str], *, prefix: str = "sudo ") -> str:
     """Return the shell command that installs packages. An unknown system gets Debian's command, with a comment.
 
     Args:
-        packages: The names on this system, from `package_here`. Duplicates are left out.
-        prefix: Put before each call of the package manager; "" for root.
+        packages: Package names from `package_here`. Duplicates are removed.
+        prefix: Prefix for each package manager command. Use "" for root.
     """
     manager = package_manager()
     commands = " && ".join(prefix + command for command in _INSTALL[manager or "apt-get"])

@@ -1,6 +1,6 @@
-"""Prepares the standard streams, and escapes control characters in everything that is printed.
+"""Set up the standard streams and escape control characters in all output.
 
-Names come from clusters, recordings and files. One with an escape sequence could clear the screen or hide a line.
+Names from clusters, recordings and files are untrusted: an escape sequence could clear the screen or hide a line.
 """
 
 import io
@@ -19,17 +19,17 @@ if sys.platform == "win32":
     import msvcrt
 
 _CONSOLE_MODE: Final = 0b111
-"""These are the two default flags, and ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
+"""Windows console mode: the two default flags plus ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
 _CONTROL: Final = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufeff\ufff0-\ufffb\ufffe\uffff]"
 )
 
 
 class _StandardError(io.FileIO):
-    """Ignores write errors, because the terminal may close while files still have to be finished."""
+    """Raw stderr stream that ignores write errors, since the terminal may close while files are being finalized."""
 
     def write(self, data: Any) -> int:
-        """Return the number of bytes, whether they were written or not."""
+        """Write the data and return the byte count. A failed write is reported as complete."""
         try:
             return super().write(data) or 0
         except OSError:
@@ -42,13 +42,13 @@ def prepare_streams() -> None:
     A missing stream is replaced by the null device, `adapt_windows_streams` is applied, and errors in writing to stderr
     are ignored from then on (except on a Windows console).
     """
-    # A shell can start the program with closed streams (`>&-`).
+    # A shell can start the process with closed streams (`>&-`).
     for name in ("stdout", "stderr"):
         if getattr(sys, name) is None:
             setattr(sys, name, Path(os.devnull).open("w", encoding="utf-8"))  # noqa: SIM115 - until the process ends
     adapt_windows_streams()
     errors = sys.stderr
-    # Only Python's own stream can write all characters to a console of Windows.
+    # Only Python's own stream can write all characters to a Windows console.
     if sys.platform != "win32" or not errors.isatty():
         raw = io.BufferedWriter(_StandardError(errors.fileno(), "w", closefd=False))
         sys.stderr = io.TextIOWrapper(raw, errors.encoding, "backslashreplace", "\n", line_buffering=True)
@@ -69,7 +69,7 @@ def adapt_windows_streams() -> None:
 
 
 def has_terminal_stream() -> bool:
-    """Return whether stdin, stdout or stderr is a terminal. None is after a start from a menu or a file manager."""
+    """Return whether stdin, stdout or stderr is a terminal. False when launched from a menu or file manager."""
     return any(_is_terminal(stream) for stream in (sys.stdin, sys.stdout, sys.stderr))
 
 
@@ -77,7 +77,7 @@ def _is_terminal(stream: TextIO | None) -> bool:
     if stream is None or not stream.isatty():
         return False
     if sys.platform == "win32":
-        # There, `isatty` is also true for the null device, but only a console has a mode.
+        # On Windows, `isatty` is also true for the null device, but only a console has a mode.
         handle = msvcrt.get_osfhandle(stream.fileno())
         return bool(ctypes.windll.kernel32.GetConsoleMode(handle, ctypes.byref(ctypes.c_ulong())))
     return True
@@ -97,29 +97,29 @@ def is_in_background(descriptor: int) -> bool:
 def escaped(text: str) -> str:
     """Return untrusted text in a form that is safe for a terminal or a pipe.
 
-    Control characters other than line ends and tabs become JSON escapes (see `escaped_controls`). Numbers lose their
+    Control characters other than newlines and tabs become JSON escapes (see `escaped_controls`). Numbers lose their
     typographic formatting (see `plain_numbers`), so that `grep` finds them.
     """
     return escaped_controls(plain_numbers(text))
 
 
 def escaped_controls(text: str) -> str:
-    """Return the text with control characters, direction marks and invalid characters as JSON escapes.
+    """Replace control characters, bidirectional marks and invalid characters with JSON escapes.
 
-    Line ends and tabs are not changed. JSON keeps its meaning.
+    Newlines and tabs are preserved. If the text is JSON, it still decodes to the same value.
     """
     if text.replace("\n", "").isprintable():
-        return text  # the usual case, which is fast
+        return text  # fast path
     return _CONTROL.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
 def escaped_line(text: str) -> str:
-    """Return untrusted text as one line that is safe for a terminal: like `escaped`, but also for newlines and tabs."""
+    """Escape untrusted text for display on a single line. Like `escaped`, but also escapes newlines and tabs."""
     return escaped(text).replace("\n", "\\n").replace("\t", "\\t")
 
 
 class EscapingStream:
-    """Wraps `stream` and applies `escaped` to each `write`, so that untrusted text cannot control the terminal."""
+    """Stream wrapper that applies `escaped` to each write, so that untrusted text cannot control the terminal."""
 
     def __init__(self, stream: TextIO) -> None:
         self.stream = stream
@@ -134,7 +134,7 @@ class EscapingStream:
 
 
 def unescaped(stream: TextIO) -> TextIO:
-    """Return the stream that an `EscapingStream` wraps, or any other stream itself.
+    """Unwrap an `EscapingStream`. Any other stream is returned unchanged.
 
     Use it for text that is already safe and has colours, or that must not be changed.
     """
@@ -149,5 +149,5 @@ def escaped_output() -> Iterator[None]:
 
 
 def printable(text: str) -> str:
-    """Return the text with a space for each unprintable character, including line ends, and stripped at both ends."""
+    """Replace unprintable characters, including newlines, with spaces, and strip the result."""
     return "".join(character if character.isprintable() else " " for character in text).strip()

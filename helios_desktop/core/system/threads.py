@@ -1,4 +1,4 @@
-"""Runs blocking calls in a thread, reports their progress, and lets them find out that they were cancelled."""
+"""Run blocking calls in a worker thread, with progress reporting and cooperative cancellation."""
 
 import asyncio
 import threading
@@ -16,19 +16,22 @@ IsCancelled = Callable[[], bool]
 
 PROGRESS_INTERVAL_S: Final = 0.05
 SLICE_S: Final = 0.01
-"""A job works for this long before it lets the event loop finish its turn."""
+"""Time slice after which a job pauses to let the event loop finish its current iteration."""
 MAX_YIELD_S: Final = 0.5
-"""A job yields to the event loop for at most this long. The loop may be waiting for something that the job holds."""
+"""Maximum time that a job yields to the event loop, which may be waiting for a resource that the job holds."""
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
-"""Whether the job of this thread was cancelled. Reading a recording then raises `sqlite3.OperationalError`."""
+"""Callback that returns whether the current job was cancelled.
+
+After cancellation, reading a recording raises `sqlite3.OperationalError`.
+"""
 
 
 async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: False) -> T:
     """Run a blocking call in a thread, and return its result or raise its exception.
 
     If this task is cancelled, `is_cancelled.get()()` becomes True within the call, and the task waits for the call to
-    end. Whenever the call makes that check, the event loop has priority.
+    finish. The cancellation check also periodically yields to the event loop.
 
     Args:
         call: The blocking work.
@@ -48,14 +51,14 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
         cancelled.set()
         await asyncio.wait({running})
         if not running.cancelled():
-            running.exception()  # asyncio would log an exception that nothing has retrieved
+            running.exception()  # otherwise asyncio logs "exception was never retrieved"
         raise
 
 
 def _giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
-    """Return `should_stop` for a job of this thread. After each `SLICE_S`, it first lets the loop finish its turn.
+    """Wrap `should_stop` so that it also yields to the event loop once every `SLICE_S`.
 
-    Painting takes the interpreter's lock hundreds of times, and would wait each time for a thread that computes.
+    Painting acquires the GIL hundreds of times, and would have to wait for a CPU-bound thread each time.
     """
     thread = threading.get_ident()
     due_s = time.perf_counter() + SLICE_S

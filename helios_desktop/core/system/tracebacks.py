@@ -1,7 +1,7 @@
-"""Formats tracebacks for the log.
+"""Format tracebacks for the log without leaking sensitive data.
 
-The message of an error can quote a password, a host name or a message from the cluster. So the text has only the types
-of the errors and the lines of code that led to them, never a message or a variable.
+Exception messages may contain passwords, host names or cluster messages, so the output includes only exception types
+and code locations, never messages or variables.
 """
 
 import errno
@@ -13,10 +13,10 @@ from types import TracebackType
 from typing import Final
 
 MAX_ERRORS: Final = 20
-"""A traceback has at most this many errors, including their causes and the members of exception groups."""
+"""Maximum number of exceptions in a traceback, including causes and members of exception groups."""
 OUTER_FRAMES: Final = 10
 INNER_FRAMES: Final = 40
-"""The middle of a longer traceback, for example of an endless recursion, is left out."""
+"""Number of outermost and innermost frames kept in a long traceback, such as one from infinite recursion."""
 
 
 def error_identity(error: BaseException) -> str:
@@ -68,7 +68,7 @@ def _error_lines(first: BaseException) -> Iterator[str]:
 
 
 def _frames(trace: TracebackType | None) -> list[str]:
-    """Return the lines of code, from the outermost call to the one that raised the error."""
+    """Return the location of each stack frame, outermost first."""
     return [
         f"{_short_file_name(frame.f_code.co_filename)}:{line} {frame.f_code.co_qualname}"
         for frame, line in traceback.walk_tb(trace)
@@ -76,7 +76,7 @@ def _frames(trace: TracebackType | None) -> list[str]:
 
 
 def _short_file_name(path: str) -> str:
-    """Return the path of a source file relative to `sys.path`, because the rest can contain the user's name."""
+    """Return the path of a source file relative to `sys.path`, because the prefix may contain the username."""
     for root in sorted(filter(None, sys.path), key=len, reverse=True):
         if Path(path).is_relative_to(root):
             return Path(path).relative_to(root).as_posix()

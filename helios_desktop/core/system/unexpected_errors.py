@@ -1,4 +1,4 @@
-"""An error that no code handles goes to the log with its traceback, and the user gets one sentence."""
+"""Log unhandled exceptions with their tracebacks, and show the user a short notification."""
 
 import asyncio
 import faulthandler
@@ -16,12 +16,12 @@ _log = logging.getLogger(__name__)
 
 
 class ErrorReporter:
-    """Logs unexpected exceptions and notifies the user, once per distinct error.
+    """Handler that logs unexpected exceptions and notifies the user, once per distinct error.
 
     Enter `installed` to report uncaught exceptions, and set `handle_loop_error` as the event loop's exception handler.
 
     Args:
-        notify: Shows a sentence to the user. It is called in the thread that reports the error.
+        notify: Shows a message to the user. It is called in the thread that reports the error.
     """
 
     def __init__(self, notify: Callable[[str], None]) -> None:
@@ -30,13 +30,13 @@ class ErrorReporter:
 
     @property
     def has_reported(self) -> bool:
-        """Whether there was any error."""
+        """Whether any error has been reported."""
         return bool(self._reported)
 
     def report(self, error: BaseException | None) -> None:
         """Log an error with its traceback and notify the user, once per distinct `error_identity`.
 
-        An error in code that paints occurs in every frame, and would push everything else out of the log.
+        Without deduplication, an error in painting code would recur on every frame and flood the log.
         None, `SystemExit` and `KeyboardInterrupt` are ignored.
         """
         if error is None or isinstance(error, (SystemExit, KeyboardInterrupt)):
@@ -48,7 +48,7 @@ class ErrorReporter:
             self._notify(f"Internal error ({error_kind(error)}): the details are in {log_path()}.")
 
     def handle_loop_error(self, loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Report the error of a callback or a Qt slot. This is an exception handler for the event loop."""
+        """Report an exception raised by a callback or Qt slot. Use this as the event loop's exception handler."""
         if "exception" in context:
             self.report(context["exception"])
         else:
@@ -56,7 +56,7 @@ class ErrorReporter:
 
     @contextmanager
     def installed(self) -> Iterator[None]:
-        """Within the `with` block, `report` uncaught exceptions of all threads, and log native crashes."""
+        """Temporarily install hooks that report uncaught exceptions in all threads and log native crashes."""
         before = sys.excepthook, threading.excepthook
         sys.excepthook = lambda _kind, error, _traceback: self.report(error)
         threading.excepthook = lambda details: self.report(details.exc_value)

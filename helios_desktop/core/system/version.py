@@ -1,4 +1,4 @@
-"""The name and the version of the program."""
+"""The application's name and version."""
 
 from typing import Final
 
@@ -7,8 +7,8 @@ DISTRIBUTION: Final = "helios-desktop"
 
 
 def program_version() -> str:
-    """Return the installed version; "unknown" if the package is not installed."""
-    # Importing this takes a tenth of the time until the window opens, and nothing else needs it.
+    """Return the installed version, or "unknown" if the package is not installed."""
+    # Import lazily: this would take a tenth of the GUI's startup time, and nothing else needs it.
     from importlib.metadata import PackageNotFoundError, version  # noqa: PLC0415 - see above
 
     try:
@@ -18,5 +18,5 @@ def program_version() -> str:
 
 
 def version_line() -> str:
-    """Return name and version, as `--version` prints them."""
+    """Return the name and version as printed by `--version`."""
     return f"{PROGRAM} {program_version()}"
