@@ -37,7 +37,7 @@ _OPTIONS: Final = (
         metavar="PORT",
         type=int,
         default=0,
-        help="Port of etcd's metrics (default: the client port, and those of the known distributions).",
+        help="etcd metrics port (default: try the client port and the ports of known distributions).",
     ),
     click.option(
         "--allow-plain-text",

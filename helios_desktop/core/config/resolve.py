@@ -205,7 +205,7 @@ def _unusable_files(source: SourceOptions, *, is_logged: bool) -> Iterator[None]
     except (ResolveError, TrustError) as error:
         if not is_logged:
             raise ResolveError(str(error)) from None
-        _log.error("%s: %s The file is read again until it works.", source.name, error)
+        _log.error("%s: %s Retrying until the file is usable.", source.name, error)
 
 
 async def _find_credentials(

@@ -134,7 +134,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         Meta(pattern=rf"\A({_WEB_URL})?\Z"),
         setting_info(
             "Webhook",
-            "Alerts are also posted to this URL, for example of a channel in Slack or Mattermost. Keep it secret.",
+            "Alerts are also posted to this URL, such as a Slack or Mattermost webhook. Keep it secret.",
             example='"https://chat.example.com/hooks/KEY"',
             is_secret=True,
         ),

@@ -543,7 +543,7 @@ class WriterThread:
         is_earlier = isinstance(error, EarlierFormatError)
         new_path = set_aside(self._path, "earlier-format" if is_earlier else "damaged")
         self.status = replace(self.status, set_aside=new_path, had_earlier_format=is_earlier)
-        _log.error("%s was renamed to %s, and a new one is started: %s", self._path, new_path, reason_of(error))
+        _log.error("renamed %s to %s; starting a new journal: %s", self._path, new_path, reason_of(error))
 
     def _update_status(self, written: Sequence[Item] = ()) -> None:
         writer = self._writer

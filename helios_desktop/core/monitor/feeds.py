@@ -138,7 +138,7 @@ class DirectFeed:
             clock.min_time_ns = owner.state.now_ns
             return True
 
-        _log.warning("this machine's clock was set by %.1f s", by_ns / NS)
+        _log.warning("the system clock changed by %.1f s", by_ns / NS)
         clock.min_time_ns = 0
         owner.series.shift(by_ns / NS)
         owner.replace_projection(shifted(owner.state, by_ns), owner.series, now_ns)

@@ -215,9 +215,7 @@ def failure_message(observer: ObserverState) -> FailureMessage:
 
 
 def _no_connection() -> ConnectionFailure:
-    return ConnectionFailure(
-        FailureKind.CANNOT_CONNECT, "No connection within this time. Check the address, or allow more time."
-    )
+    return ConnectionFailure(FailureKind.CANNOT_CONNECT, "Connection timed out. Check the address, or allow more time.")
 
 
 def _combined(failures: Mapping[str, ConnectionFailure], server: str) -> ConnectionFailure:

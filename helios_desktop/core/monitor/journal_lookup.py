@@ -190,7 +190,7 @@ def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
                 try:
                     delete_before(history.path, limit_ns)
                 except FAILURES as error:
-                    _log.warning("old data was not deleted from %s: %s", history.path, reason_of(error))
+                    _log.warning("cannot delete old data from %s: %s", history.path, reason_of(error))
 
 
 def _without_overlaps(spans: Iterable[RunPart]) -> list[RunPart]:

@@ -106,7 +106,7 @@ class KnownMembers:
             try:
                 await in_thread(partial(_write, self._path, self._members))
             except OSError as error:
-                _log.warning("the members of %s were not saved: %s", self._config.name, error)
+                _log.warning("cannot save the members of %s: %s", self._config.name, error)
 
 
 def _read(path: Path) -> dict[str, Identity]:

@@ -292,7 +292,7 @@ class MemberSessions:
                 if end.cancelled() or not end.done():
                     return
 
-                _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, limiter.pause_s)
+                _log.warning("%s: rate limit exceeded; disconnected for %.0f s", name, limiter.pause_s)
                 backoff = ConnectionChange(
                     phase=Phase.BACKOFF,
                     cause=Cause.TOO_MUCH_DATA,
@@ -345,7 +345,7 @@ class MemberSessions:
             cluster=config.saved_id or config.address.name,
             on_members=self._watch_members,
             earlier=self._recalled.get(name),
-            may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),
+            may_try=lambda: self._spend_one(self._tries, "member address probes"),
             relay_protocols=OFFERED_PROTOCOLS if can_be_relayed else (),
             on_relayed=self._on_relayed,
         )
@@ -367,7 +367,7 @@ class MemberSessions:
         """
         if len(self.by_name) >= len(self._owner.config.addresses) + MAX_FOUND_SESSIONS:
             if not self._has_too_many_members:
-                _log.warning("only %d members are connected to without being named", MAX_FOUND_SESSIONS)
+                _log.warning("too many discovered members; connecting to only %d", MAX_FOUND_SESSIONS)
             self._has_too_many_members = True
             return False
         return safe_name(name) == name and self._spend_one(self._new_sessions, "new members")
@@ -376,7 +376,7 @@ class MemberSessions:
         is_first_refusal = not limiter.is_exceeded
         is_allowed = limiter.spend(1, self._steady_ns())
         if not is_allowed and is_first_refusal:
-            _log.warning("more than %d %s in one minute; the others must wait", limiter.per_minute, what)
+            _log.warning("more than %d %s in one minute; deferring the rest", limiter.per_minute, what)
         return is_allowed
 
     @property

@@ -541,7 +541,7 @@ class Monitor:
         try:
             await self._history_fetcher(self.recording_path, session.download_recording, self._notify_of_jump)
         except (CallError, RecordingError, *FAILURES) as error:
-            _log.warning("the recorder's history was not fetched: %s", error)
+            _log.warning("cannot fetch the recorder's history: %s", error)
 
     def replace_projection(
         self,

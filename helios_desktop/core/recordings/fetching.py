@@ -108,5 +108,5 @@ async def download_part(download: Download, start_ns: EpochNs, end_ns: EpochNs, 
             is_temporary = error.failure.cause in {Cause.SERVER_ERROR, Cause.UNREACHABLE}
             if not is_temporary or failures == _ATTEMPTS or loop.time() + wait_s > deadline_s:
                 raise
-            _log.info("a part of the recording is fetched again: %s", error)
+            _log.info("retrying a history download: %s", error)
             await asyncio.sleep(wait_s or 1.0)

@@ -30,9 +30,9 @@ _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
 _MAX_ADDRESSES: Final = 1_000
 """Maximum number of addresses to parse. No real cluster has this many, but a malicious file may list millions."""
 
-_EARLIER: Final = "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze judges them again."
+_EARLIER: Final = "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze re-evaluates them."
 _LATER: Final = "Recorded by a later version: update Helios Desktop to see all that it found."
-_COPY: Final = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
+_COPY: Final = "This is a temporary copy: save it as a recording to keep it and any notes that you add."
 
 
 @dataclass(frozen=True)
@@ -131,7 +131,7 @@ class RecordingLoader:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
         manifest = write(path, target, now_ns, progress=progress)
-        return _Readable(target, manifest, remark=f"Judged again. {_COPY}")
+        return _Readable(target, manifest, remark=f"Reanalyzed. {_COPY}")
 
 
 def version_remark(reader: JournalReader) -> str:

@@ -153,7 +153,7 @@ def insert(source: Path, journal: Path, gap_since_ns: EpochNs, newer: RunKey | N
             key = _run_key(time_slice)
             join = partial(_join, reader, part) if newer in {None, key} else None
             if not insert_part(reader, connection, part, gap_since_ns, join):
-                raise RecordingError(f"{journal} has no room for older data: it is too large, or had a wrong clock.")
+                raise RecordingError(f"Cannot add older data to {journal}: it is too large or had a wrong clock.")
             newer = key
     return newer
 

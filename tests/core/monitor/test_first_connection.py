@@ -267,7 +267,7 @@ def test_timeout_lists_the_state_of_each_gateway() -> None:
     play = Play(2).phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.CONNECTING, of=B)
     error = play.connection.timeout_failure().summary
     assert f"{A}: {REFUSED}" in error
-    assert f"{B}: No connection within this time." in error
+    assert f"{B}: Connection timed out." in error
 
 
 def test_printable_removes_escape_sequences() -> None:

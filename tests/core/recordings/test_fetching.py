@@ -155,7 +155,7 @@ async def test_fetching_ends_when_retention_deletes_the_oldest_part(pair: Pair) 
         with closing(open_journal(pair.laptop)) as connection:
             retention.step(connection)
 
-    with pytest.raises(RecordingError, match="no room"):
+    with pytest.raises(RecordingError, match="Cannot add older data"):
         await fetch_history(pair.laptop, pair.download, retain)
     with JournalReader(pair.laptop) as reader:
         assert not reader.gaps()

@@ -104,7 +104,7 @@ async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(
 ) -> None:
     damage_page_of(recording, "event_type", is_root=True)
     replay, sentence = await opener.open(recording, BEGIN_NS)
-    assert "is damaged. You see a temporary copy" in sentence
+    assert "is damaged. This is a temporary copy" in sentence
     with JournalReader(replay.recording_path) as reader:
         assert reader.extent().observations == 2 * SECONDS + 1
 
