@@ -728,7 +728,7 @@ class ServerError(Body, frozen=True, gc=False, omit_defaults=True):
     Attributes:
         error: The error message, or "" if there is none.
         message: An alternative field for the text. `error_of` copies it to `error` if that is empty.
-        lost: The number of messages that the gateway dropped (demo gateway only).
+        lost: The number of messages that the gateway dropped (sent only by our gateways).
         node_stopped: Whether the error replaces the status of a stopped node (demo gateway only).
     """
 

@@ -63,7 +63,7 @@ async def watch(gateway, **messages):
 CHECK_MESSAGE_TYPE = """
 import pytest
 from PySide6.QtWidgets import QApplication
-from helios_desktop.core.cluster.reducer import fold
+from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.model.event import restore_fact, store_fact
 from helios_desktop.core.model.observation import tick
 from helios_protocol.topics import Topic
@@ -105,7 +105,7 @@ assert switch.traffic.startswith("last "), switch.traffic
 click(switch)
 assert '"samples":false' in subscribe_frame(fake.monitor.topics)
 
-later, _events = fold(old_state, tick(old_state.now_ns + 10**9))
+later, _events = apply_observation(old_state, tick(old_state.now_ns + 10**9))
 assert later.observers["node1"].traffic.topics[Topic.SAMPLES].count == 0
 """
 CHECK_STATUS_FIELD = """
