@@ -1,4 +1,4 @@
-"""The headline: what is wrong, at which node, since when, and what it means for writes."""
+"""Tests for the status header: headline, connection controls, and pause and replay indicators."""
 
 from pathlib import Path
 
@@ -24,6 +24,7 @@ from helios_desktop.qt.style import dimensions
 from helios_desktop.qt.style.theme import DARK, LIGHT, apply_style_sheet
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton
+from helios_desktop.qt.widgets.heading import Headline
 from helios_desktop.qt.widgets.labels import Symbol
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from helios_protocol.timestamps import NS
@@ -37,44 +38,47 @@ from tests.tools.gallery.states import EC2
 
 @pytest.fixture
 def header(qtbot: QtBot, view: ViewContext) -> Header:
-    """Give a header that is shown."""
-    made = Header(view)
-    view.source_changed.connect(made.refresh)  # as the window does
-    qtbot.addWidget(made)
-    made.resize(1280, made.height())
-    made.show()
-    return made
+    """Return a visible header."""
+    header = Header(view)
+    view.source_changed.connect(header.refresh)  # as the window does
+    qtbot.addWidget(header)
+    header.resize(1280, header.height())
+    header.show()
+    return header
 
 
-def go_on(fake: FakeCluster, seconds: int, *lost: str) -> None:
-    """Let time go by, with statuses of all nodes but these."""
+def advance(fake: FakeCluster, seconds: int, *silent_nodes: str) -> None:
+    """Advance time, sending a status every five seconds from all nodes except `silent_nodes`."""
     for second in range(seconds):
         fake.wait(1)
         if second % 5 == 4:
-            for node in {"node1", "node2", "node3"} - set(lost):
+            for node in {"node1", "node2", "node3"} - set(silent_nodes):
                 fake.status(node, commit=104_221 + round(fake.now_s))
 
 
 @pytest.mark.slow
-async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header: Header, view: ViewContext) -> None:
-    made = FakeDemoCluster()
-    await made.run(20)
-    show(view, made.fake.monitor)
-    follower = next(node for node in made.cluster.members() if node != made.leader)
-    found = []
+async def test_join_and_restart_never_show_unknown(header: Header, view: ViewContext) -> None:
+    cluster = FakeDemoCluster()
+    await cluster.run(20)
+    show(view, cluster.fake.monitor)
+    follower = next(node for node in cluster.cluster.members() if node != cluster.leader)
+
+    headlines = []
     for fault in (Add(), Stop(follower), Start(follower)):
-        await made.fault(fault)
+        await cluster.fault(fault)
         for _second in range(15):
-            await made.run(1)
+            await cluster.run(1)
             header.refresh()
-            found.append(header.headline.text)
-    assert set(found) - {f"{made.leader} is leader in term 1"} == {"Healthy", f"{follower} is down"}
+            headlines.append(header.headline.text)
+
+    assert set(headlines) - {f"{cluster.leader} is leader in term 1"} == {"Healthy", f"{follower} is down"}
 
 
-def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
+def test_healthy_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
-    go_on(live, 60)
+    advance(live, 60)
     header.refresh()
+
     assert header.headline.text == "Healthy"
     assert header.headline.duration.startswith("for ")
     assert header.headline.sentence.startswith("node1 is leader. Writes work")
@@ -85,21 +89,23 @@ def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext
     assert header.badge.text() == "DEMO"
 
 
-def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None:
+def test_headline_duration() -> None:
+    """The duration is measured up to the displayed time, and omitted if the start is unknown."""
     health = ClusterHealth(Health.DEGRADED, "node3 is unreachable", since_ns=50 * NS)
+
     assert headline_of(ClusterState(), health, None, 60 * NS).duration == "10\xa0s"
     assert headline_of(ClusterState(), replace(health, since_ns=None), None, 60 * NS).duration == ""
 
 
-def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
-    header: Header, view: ViewContext, live: FakeCluster
-) -> None:
+def test_lost_connection_shows_next_attempt(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
+
     for node in ("node1", "node2", "node3"):
         retry_ns = live.now_ns + 90 * NS
         live.phase(node, Phase.BACKOFF, Cause.TIMEOUT, attempt=4, retry_at_ns=retry_ns)
     live.wait(42)
     header.refresh()
+
     assert header.headline.text == "Lost the connection to all nodes"
     assert header.headline.duration == "42\xa0s"
     assert "It is unknown whether writes work." in header.headline.sentence
@@ -107,7 +113,7 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
 
 
-def test_buttons_leave_room_for_the_advice_about_a_connection(header: Header, view: ViewContext) -> None:
+def test_buttons_do_not_clip_connection_advice(header: Header, view: ViewContext) -> None:
     fake = FakeCluster("https://gateway.example.com:8443")
     fake.phase("gateway.example.com:8443", Phase.BACKOFF, Cause.REFUSED, attempt=4, retry_at_ns=fake.now_ns + 9 * NS)
     show(view, fake.monitor)
@@ -120,18 +126,21 @@ def test_buttons_leave_room_for_the_advice_about_a_connection(header: Header, vi
     assert header.edit.mapTo(header, header.edit.rect().bottomLeft()).y() <= sentence.mapTo(header, QPoint()).y()
 
 
-def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, fake: FakeCluster) -> None:
+def test_wrong_password_offers_sign_in(header: Header, view: ViewContext, fake: FakeCluster) -> None:
     for node in ("node1", "node2"):
         fake.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
+
     show(view, fake.monitor)
     header.refresh()
+
     assert header.sign_in.isVisible()
     assert not header.reconnect.isVisible()
     assert not header.wait.isVisible()
 
 
-def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, live: FakeCluster) -> None:
+def test_height_is_constant(header: Header, view: ViewContext, live: FakeCluster) -> None:
     heights = {header.height()}
+
     for theme in (DARK, LIGHT):
         view.set_appearance(theme, TimeStyle.LOCAL)
         show(view, live.monitor)
@@ -139,181 +148,200 @@ def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, 
         heights.add(header.height())
     live.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     header.refresh()
+
     assert heights | {header.height()} == {100}
 
 
 @pytest.mark.parametrize("width", [640, 700, 800])
-def test_time_of_a_pause_is_not_cut_in_a_small_window(
-    header: Header, view: ViewContext, live: FakeCluster, width: int
-) -> None:
+def test_paused_time_fits_narrow_window(header: Header, view: ViewContext, live: FakeCluster, width: int) -> None:
     show(view, live.monitor)
     view.navigator.pause()
+
     header.resize(width, header.height())
     QApplication.processEvents()
+
     assert header.time.text() == "22:13:20"
     assert ":" in header.live.text()
     assert header.live.width() == header.live.sizeHint().width()
 
 
-def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
+def test_pause_freezes_headline(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
-    go_on(live, 30)
+    advance(live, 30)
     view.show_periods(())
     view.navigator.pause()
     header.refresh()
-    before = header.headline
+    paused_headline = header.headline
+
     live.wait(60)
     header.refresh()
-    assert header.headline == before
+    assert header.headline == paused_headline
     assert header.time.text()[:10] == "as it was "
     assert header.live.text() == "Now: Unknown"
+
     view.navigator.go_live()
     header.refresh()
     assert header.headline.text == "Unknown"
 
 
-class PaintedRegion(QObject):
-    """What was painted of a widget since this was installed."""
+class PaintSpy(QObject):
+    """Event filter that accumulates a widget's repainted region."""
 
     def __init__(self) -> None:
         super().__init__()
         self.region = QRegion()
 
     def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
-        """Add what is painted."""
+        """Record the region of each paint event."""
         if isinstance(event, QPaintEvent):
             self.region += event.region()
         return False
 
 
 @pytest.mark.slow
-async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
-    header: Header, view: ViewContext, tmp_path: Path
-) -> None:
+async def test_replay_repaints_top_bar(header: Header, view: ViewContext, tmp_path: Path) -> None:
+    """Switching to a replay repaints the bar even if the health status is unchanged."""
     fake = await begin(tmp_path / "calm.journal")
     fake.go_live()
-    go_on(fake, 40)
+    advance(fake, 40)
     replay = await open_replay(await written(fake), fake.monitor.config)
     show(view, fake.monitor)
     header.refresh()
     QApplication.processEvents()
-    painted = PaintedRegion()
-    header.installEventFilter(painted)
+    paint_spy = PaintSpy()
+    header.installEventFilter(paint_spy)
+
     show(view, None)
     show(view, replay)
     header.refresh()
     QApplication.processEvents()
+
     assert header.badge.text() == "DEMO RECORDING"
-    assert painted.region.contains(QPoint(header.width() // 2, 2))
+    assert paint_spy.region.contains(QPoint(header.width() // 2, 2))
     assert not header.live.isVisible()
+
     show(view, fake.monitor)
     assert header.live.isVisible()
     await fake.monitor.close_recording()
 
 
-def test_warning_is_shown_while_certificates_are_not_verified(header: Header, view: ViewContext) -> None:
+def test_unverified_tls_shows_warning(header: Header, view: ViewContext) -> None:
     for skips_verify in (True, False):
         config = ClusterConfig(
             "Test", (parse_address("etcds://one"),), Credentials(), tls=Tls(skips_verify=skips_verify)
         )
+
         show(view, SpyMonitor(config, lambda: NS))
         assert header.insecure.isVisible() is skips_verify
 
 
-def test_headline_drops_the_domain_that_all_members_share() -> None:
+def test_headline_omits_shared_domain() -> None:
     names = [f"ip-10-0-{number}.eu-west-1.compute.internal" for number in (1, 2)]
     state = ClusterState(members={name: ListedMember(name) for name in names})
     health = ClusterHealth(headline=f"{names[0]} is down", detail=f"Writes work on {names[1]}.")
-    assert headline_of(state, health, None, 0) == ("ip-10-0-1 is down", "", "Writes work on ip-10-0-2.", "")
+
+    headline = headline_of(state, health, None, 0)
+
+    assert headline == Headline(text="ip-10-0-1 is down", duration="", sentence="Writes work on ip-10-0-2.", warning="")
 
 
-async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, view: ViewContext) -> None:
+async def test_shared_domain_is_shown_once(header: Header, view: ViewContext) -> None:
     cluster = GalleryCluster(*EC2)
     await cluster.run(12)
+
     show(view, cluster.fake.monitor)
+
     assert header.domain.text() == "*.eu-west-1.compute.internal"
     assert "compute" not in header.headline.sentence
 
 
-def test_cluster_that_was_just_opened_is_connecting(header: Header, view: ViewContext) -> None:
+def test_new_cluster_shows_connecting(header: Header, view: ViewContext) -> None:
     show(view, SpyMonitor(ClusterConfig("Test", (parse_address("etcd://one"),), Credentials()), lambda: NS))
+
     assert header.live.text() == "Connecting"
 
 
-def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
+def test_headline_accessibility(
     header: Header, view: ViewContext, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """The headline scales with the system font and is exposed to screen readers."""
     monkeypatch.setattr(dimensions, "text_scale", lambda: 1.5)
+
     show(view, live.monitor)
     header.resize(1300, header.height())
+
     title = header.heading.title
     assert title.font().pixelSize() == 42
     assert header.height() == 150
     assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text
 
 
-def fill_of(header: Header, part: QWidget) -> QColor:
+def background_of(header: Header, part: QWidget) -> QColor:
     """Return the colour behind the text of a part of the header."""
     QApplication.sendPostedEvents()
     return header.grab().toImage().pixelColor(part.mapTo(header, QPoint(3, part.height() // 2)))
 
 
-def test_top_bar_cannot_be_taken_for_the_present_during_a_pause(
-    header: Header, view: ViewContext, live: FakeCluster
-) -> None:
+def test_paused_top_bar_differs_from_live(header: Header, view: ViewContext, live: FakeCluster) -> None:
     stop = ToolButton("Stop the leader")
     pause = header.pause
     header.add_demo_buttons(ToolButton("Other faults…"), stop)
     apply_style_sheet(header, DARK)
     view.time_changed.connect(header.refresh)
     show(view, live.monitor, FakeDemo())
-    go_on(live, 30, "node3")
+    advance(live, 30, "node3")
+
     click(pause)
     assert pause.text() == "Go live"
     assert pause.toolTip() == ""
-    assert header.time.isVisible() is True
-    assert stop.isVisible() is False
-    assert fill_of(header, header.cluster) == DARK.accent_fill
-    assert fill_of(header, pause) == DARK.on_accent
+    assert header.time.isVisible()
+    assert not stop.isVisible()
+    assert background_of(header, header.cluster) == DARK.accent_fill
+    assert background_of(header, pause) == DARK.on_accent
     assert header.live.toolTip().startswith("Now: node3 is not responding.")
     assert header.live.property("health") == Health.DEGRADED
 
-    go_on(live, 30)
+    advance(live, 30)
     click(pause)
     assert pause.text() == "Pause"
-    assert pause.icon().isNull() is False
+    assert not pause.icon().isNull()
     assert "Recording continues" in pause.toolTip()
-    assert header.time.isVisible() is False
-    assert stop.isVisible() is True
-    assert fill_of(header, header.cluster) == fill_of(header, header.live) != DARK.accent_fill
+    assert not header.time.isVisible()
+    assert stop.isVisible()
+    assert background_of(header, header.cluster) == background_of(header, header.live) != DARK.accent_fill
     assert "Nothing is recorded." in header.live.toolTip()
     assert header.live.property("health") == Health.HEALTHY
 
 
-def test_selected_time_gets_its_day_after_midnight(header: Header, view: ViewContext, live: FakeCluster) -> None:
+def test_paused_time_shows_date_after_midnight(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     view.navigator.pause()
     header.refresh()
     assert header.time.text() == "as it was at 22:13:20"
     assert "2023-11-14 22:13:20.000 UTC" in header.time.toolTip()
+
     live.now_s += 2 * 3_600
     header.refresh()
     assert "14" in header.time.text()
 
 
-def test_time_that_was_not_recorded_has_no_health_symbol(header: Header, view: ViewContext, live: FakeCluster) -> None:
+def test_unrecorded_time_hides_health_symbol(header: Header, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
     (symbol,) = header.heading.findChildren(Symbol)
     assert symbol.isVisible()
+
     view.navigator.select_time(live.now_ns - 60 * NS)
     header.refresh()
+
     assert header.headline.text == "Nothing was recorded"
-    assert symbol.isVisible() is False
+    assert not symbol.isVisible()
 
 
-def test_one_lost_member_offers_why_and_not_to_reconnect(header: Header, view: ViewContext, live: FakeCluster) -> None:
+def test_lost_member_offers_why_not_reconnect(header: Header, view: ViewContext, live: FakeCluster) -> None:
     live.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
-    go_on(live, 30, "node3")
+    advance(live, 30, "node3")
+
     show(view, live.monitor)
-    assert header.why.isVisible() is True
-    assert header.reconnect.isVisible() is False
+
+    assert header.why.isVisible()
+    assert not header.reconnect.isVisible()

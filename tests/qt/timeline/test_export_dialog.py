@@ -1,4 +1,4 @@
-"""The export dialog: what it counts, shows, writes, and says when it cannot."""
+"""Tests for the export dialog: row counts, preview, output files and error messages."""
 
 import asyncio
 import json
@@ -57,12 +57,12 @@ def event(number: int, event_type: str = "peer_change") -> Event:
 @pytest.fixture
 def monitor() -> Monitor:
     config = ClusterConfig("Demo / one", (parse_address("http://127.0.0.1:8080"),), Credentials())
-    made = Monitor(config, now_ns=lambda: AT_NS, rng=random.Random(1))
-    made.log.extend([event(0), event(1, "pong"), event(2), event(3, "pong")])
-    return made
+    monitor = Monitor(config, now_ns=lambda: AT_NS, rng=random.Random(1))
+    monitor.log.extend([event(0), event(1, "pong"), event(2), event(3, "pong")])
+    return monitor
 
 
-def dialog_of(
+def open_dialog(
     qtbot: QtBot, source: Monitor | Replay, query: Query = MEMBERSHIP, settings: QSettings | None = None
 ) -> ExportDialog:
     view = ViewContext(DARK, TimeStyle.UTC, settings)
@@ -76,12 +76,12 @@ def dialog_of(
 async def save(dialog: ExportDialog, path: Path) -> None:
     user.fill(dialog.path, str(path))
     user.click(dialog.save_button)
-    await settled()
+    await wait_for_tasks()
 
 
 @pytest_asyncio.fixture
 async def replay(qapp: object, tmp_path: Path) -> Replay:
-    """A minute with an election."""
+    """Return a one-minute recording that contains an election."""
     path = tmp_path / "a.helios"
     write_journal(path, scenario(60, elections=(30,)))
     return await open_replay(path, ClusterConfig("Test", (), Credentials()))
@@ -91,7 +91,7 @@ def preview_of(dialog: ExportDialog) -> str:
     return dialog.preview.toPlainText()
 
 
-async def settled() -> None:
+async def wait_for_tasks() -> None:
     """Wait until all background tasks have ended, so that none outlives the loop."""
     while others := asyncio.all_tasks() - {asyncio.current_task()}:
         await asyncio.wait(others)
@@ -107,226 +107,259 @@ def london() -> Iterator[None]:
 
 @sets_time_zone
 @pytest.mark.usefixtures("london")
-async def test_utc_option_in_zone_with_summer_time(qtbot: QtBot, monitor: Monitor) -> None:
-    dialog = dialog_of(qtbot, monitor)
-    await settled()
+async def test_utc_option_with_daylight_saving(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = open_dialog(qtbot, monitor)
+    await wait_for_tasks()
     assert dialog.is_utc.isChecked()
+
     user.click(dialog.is_utc)
     assert dialog.zone is None
-    assert dialog.copy.isEnabled() is False
-    await settled()
+    assert not dialog.copy.isEnabled()
+    await wait_for_tasks()
 
 
-async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor) -> None:
-    dialog = dialog_of(qtbot, monitor)
+async def test_preview_follows_scope_and_format(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = open_dialog(qtbot, monitor)
+
+    # The default is CSV, limited to the timeline's query.
     await until(lambda: len(preview_of(dialog).splitlines()) == 3)
     head, first, _second = preview_of(dialog).splitlines()
     assert head.split() == ["time", "node", "summary"]
     assert first[head.index("summary") :] == "p0 was added to the cluster."
-    assert dialog.preview.isReadOnly() is True
-    assert dialog.preview.tabChangesFocus() is True
+    assert dialog.preview.isReadOnly()
+    assert dialog.preview.tabChangesFocus()
     assert dialog.preview.lineWrapMode() is dialog.preview.LineWrapMode.NoWrap
-    await settled()
+
+    await wait_for_tasks()
     assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 13 columns"
     assert dialog.size_note.text().startswith("2 rows, about ")
     assert not dialog.is_utc.isVisible(), "local time is UTC"
+
+    # Widen the scope to everything recorded.
     user.click(dialog.scopes[1])
     await until(lambda: len(preview_of(dialog).splitlines()) == 6)
+
     user.click(dialog.formats.buttons[Format.EVENTS])
     assert dialog.size_note.text() == "", "the size of the previous format no longer applies"
     await until(lambda: preview_of(dialog).startswith('{"type":"start"'))
     assert dialog.preview_note.text() == "first 5 of 5 rows"
     assert dialog.size_note.text() == f"5 rows, about {size_text(len(preview_of(dialog)) + 1)}"
+
     user.click(dialog.formats.buttons[Format.LOG])
     await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
+
     user.click(dialog.formats.buttons[Format.FRAMES])
     await until(lambda: preview_of(dialog).startswith('{"received_at":"2023-11-14T22:13:20'))
-    assert dialog.is_utc.isEnabled() is False
+    assert not dialog.is_utc.isEnabled()
     assert dialog.is_utc.toolTip() == "This format always uses UTC"
     assert dialog.preview_note.text() == ""
     assert dialog.size_note.text() == ""
     assert Format.FRAMES.description[1:] in dialog.format_note.text()
+
+    # Typing a suffix also selects the format.
     user.fill(dialog.path, "a.csv")
     await until(lambda: preview_of(dialog).startswith("time "))
-    await settled()
+    await wait_for_tasks()
 
 
-async def test_file_has_the_name_of_the_cluster_and_the_ending_of_the_format(qtbot: QtBot, monitor: Monitor) -> None:
-    dialog = dialog_of(qtbot, monitor)
+async def test_default_file_name(qtbot: QtBot, monitor: Monitor) -> None:
+    """The name starts with the cluster's name and ends with the format's suffix."""
+    dialog = open_dialog(qtbot, monitor)
+
     for file_format in (Format.EVENTS, Format.CSV):
         user.click(dialog.formats.buttons[file_format])
         assert Path(dialog.path.text()).name.startswith("Demo-one-2023-11-1")
         assert dialog.path.text().endswith(file_format.suffix)
-    await settled()
+    await wait_for_tasks()
 
 
-async def test_events_are_copied(qtbot: QtBot, monitor: Monitor) -> None:
-    dialog = dialog_of(qtbot, monitor)
+async def test_copy_to_clipboard(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = open_dialog(qtbot, monitor)
     await until(dialog.copy.isEnabled)
+
     user.click(dialog.copy)
-    await settled()
+    await wait_for_tasks()
+
     assert len(QGuiApplication.clipboard().text().splitlines()) == 3
     assert dialog.message.text() == "Copied."
 
 
-async def test_export_writes_the_selected_events_and_reports_their_number(
-    qtbot: QtBot, monitor: Monitor, tmp_path: Path
-) -> None:
-    dialog = dialog_of(qtbot, monitor)
+async def test_export_matching_events(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+    dialog = open_dialog(qtbot, monitor)
     user.click(dialog.formats.buttons[Format.EVENTS])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     await until(dialog.save_button.isEnabled)
-    written = QSignalSpy(dialog.written)
+    written_spy = QSignalSpy(dialog.written)
+
     user.click(dialog.save_button)
-    await settled()
+    await wait_for_tasks()
+
     lines = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert lines[0]["type"] == "meta"
     assert lines[0]["filter"]["kinds"] == ["membership"]
     assert [line["summary"] for line in lines[1:]] == ["p0 was added to the cluster.", "p2 was added to the cluster."]
-    assert written.at(0)[0] == f"Exported 2 rows to {path}"
+    assert written_spy.at(0)[0] == f"Exported 2 rows to {path}"
     assert not dialog.isVisible()
 
 
-async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
-    dialog = dialog_of(qtbot, monitor)
+async def test_export_everything_recorded(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+    dialog = open_dialog(qtbot, monitor)
     user.click(dialog.scopes[1])
     dialog.path.setText(str(tmp_path / "out.csv"))
+
     user.click(dialog.save_button)
-    await settled()
+    await wait_for_tasks()
+
     assert len((tmp_path / "out.csv").read_text("utf-8").splitlines()) == 6
 
 
 @pytest.mark.slow
-async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
-    dialog = dialog_of(qtbot, replay, Query(filter=parse_filter("type:leader_change")))
+async def test_replay_exports_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
+    dialog = open_dialog(qtbot, replay, Query(filter=parse_filter("type:leader_change")))
     user.click(dialog.formats.buttons[Format.EVENTS])
     await until(lambda: dialog.counts[0].text() == "2 rows")
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
+
     user.click(dialog.save_button)
-    await settled()
+    await wait_for_tasks()
+
     meta, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert [record["data"]["new_leader"] for record in records] == ["node1", "node2"]
     assert meta["cluster"] == "Test"
-    assert meta["exported_at"] > meta["range"]["to"], "it is the present, not the time that the replay shows"
+    assert meta["exported_at"] > meta["range"]["to"], "expected the current time, not the replay position"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("scope", "count"), [(0, 1), (1, 61)])
-async def test_raw_messages_are_those_of_the_chosen_rows(
-    qtbot: QtBot, replay: Replay, tmp_path: Path, scope: int, count: int
-) -> None:
-    dialog = dialog_of(qtbot, replay, Query())
+async def test_raw_export_respects_scope(qtbot: QtBot, replay: Replay, tmp_path: Path, scope: int, count: int) -> None:
+    dialog = open_dialog(qtbot, replay, Query())
     user.click(dialog.formats.buttons[Format.FRAMES])
     user.click(dialog.scopes[scope])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
-    written = QSignalSpy(dialog.written)
+    written_spy = QSignalSpy(dialog.written)
+
     user.click(dialog.save_button)
-    await settled()
-    assert written.at(0)[0] == f"Exported {count_text(count, 'raw message')} to {path}"
+    await wait_for_tasks()
+
+    assert written_spy.at(0)[0] == f"Exported {count_text(count, 'raw message')} to {path}"
 
 
-async def test_missing_folder_is_reported_inline_and_can_be_retried(
-    qtbot: QtBot, monitor: Monitor, tmp_path: Path
-) -> None:
-    dialog = dialog_of(qtbot, monitor)
+async def test_missing_folder_error_and_retry(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+    dialog = open_dialog(qtbot, monitor)
     path = tmp_path / "absent" / "out.jsonl"
     dialog.path.setText(str(path))
+
     user.click(dialog.save_button)
-    await settled()
+    await wait_for_tasks()
+
     assert str(path.parent) in dialog.message.text()
     assert dialog.message.property("kind") == "problem"
     assert dialog.save_button.isEnabled()
+
     dialog.path.setText(str(tmp_path / "out.jsonl"))
     user.click(dialog.save_button)
-    await settled()
+    await wait_for_tasks()
     assert (tmp_path / "out.jsonl").is_file()
 
 
-@pytest.mark.parametrize("typed", [pytest.param("~nobody-of-that-name/out.jsonl", marks=posix_files), "x" * 300])
-async def test_unwritable_file_is_reported_inline_and_can_be_retried(
-    qtbot: QtBot, monitor: Monitor, tmp_path: Path, typed: str
-) -> None:
-    dialog = dialog_of(qtbot, monitor)
-    dialog.path.setText(typed)
+@pytest.mark.parametrize("file_name", [pytest.param("~nobody-of-that-name/out.jsonl", marks=posix_files), "x" * 300])
+async def test_unwritable_file_error_and_retry(qtbot: QtBot, monitor: Monitor, tmp_path: Path, file_name: str) -> None:
+    dialog = open_dialog(qtbot, monitor)
+    dialog.path.setText(file_name)
+
     user.click(dialog.save_button)
-    await settled()
-    assert typed in dialog.message.text()
+    await wait_for_tasks()
+
+    assert file_name in dialog.message.text()
+
     dialog.path.setText(str(tmp_path / "out.jsonl"))
     user.click(dialog.save_button)
-    await settled()
+    await wait_for_tasks()
     assert (tmp_path / "out.jsonl").is_file()
 
 
 @pytest.mark.slow
-async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+async def test_cancel_keeps_existing_file(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     monitor.log.extend([event(n) for n in range(40_000)])
     path = tmp_path / "out.jsonl"
     path.write_text("old")
-    dialog = dialog_of(qtbot, monitor)
+    dialog = open_dialog(qtbot, monitor)
     dialog.path.setText(str(path))
     user.click(dialog.save_button)
     user.answer(dialog, "Replace")
     await asyncio.sleep(0)
+
+    # The first click stops the export.
     user.click(dialog.cancel)
     assert dialog.isVisible()
-    await settled()
+    await wait_for_tasks()
     assert path.read_text("utf-8") == "old"
     assert os.listdir(tmp_path) == ["out.jsonl"]  # noqa: PTH208 - a listing of one folder, in a test
     assert "Cancelled" in dialog.message.text()
     assert dialog.message.property("kind") == "dim"
+
+    # The second click closes the dialog.
     user.click(dialog.cancel)
     assert not dialog.isVisible()
 
 
 @pytest.mark.slow
-async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
+async def test_export_does_not_block_event_loop(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     monitor.log.extend([event(n) for n in range(20_000)])
-    dialog = dialog_of(qtbot, monitor, Query())
+    dialog = open_dialog(qtbot, monitor, Query())
     dialog.path.setText(str(tmp_path / "out.jsonl"))
-    values = QSignalSpy(dialog.progress.valueChanged)
+    progress_spy = QSignalSpy(dialog.progress.valueChanged)
+
     user.click(dialog.save_button)
-    turns = 0
+    loop_iterations = 0
     while dialog.is_writing:
-        turns += 1
+        loop_iterations += 1
         await asyncio.sleep(0)
-    assert turns > 100
-    assert values.count() > 2
+
+    assert loop_iterations > 100
+    assert progress_spy.count() > 2
 
 
-async def test_with_nothing_to_export_the_button_is_off_and_says_why(qtbot: QtBot, monitor: Monitor) -> None:
-    dialog = dialog_of(qtbot, monitor, Query(filter=parse_filter("absent")))
+async def test_empty_result_disables_buttons(qtbot: QtBot, monitor: Monitor) -> None:
+    dialog = open_dialog(qtbot, monitor, Query(filter=parse_filter("absent")))
     await until(lambda: "Nothing to export" in preview_of(dialog))
-    await settled()
-    assert dialog.save_button.isEnabled() is False
-    assert dialog.copy.isEnabled() is False
+    await wait_for_tasks()
+
+    assert not dialog.save_button.isEnabled()
+    assert not dialog.copy.isEnabled()
     assert dialog.size_note.text() == ""
+
     user.click(dialog.scopes[-1])
     assert dialog.save_button.isEnabled()
-    await settled()
+    await wait_for_tasks()
 
 
 @pytest.mark.slow
-async def test_too_many_rows_are_not_copied(qtbot: QtBot, monitor: Monitor) -> None:
+async def test_clipboard_row_limit(qtbot: QtBot, monitor: Monitor) -> None:
     monitor.log.extend([event(number) for number in range(4, MAX_COPIED + 4)])
-    dialog = dialog_of(qtbot, monitor)
-    await settled()
+    dialog = open_dialog(qtbot, monitor)
+    await wait_for_tasks()
+
     user.click(dialog.copy)
-    await settled()
+    await wait_for_tasks()
+
     assert dialog.message.text().startswith("Too many rows for the clipboard")
 
 
 @pytest.mark.slow
 @posix_files
-async def test_recording_that_has_gone_is_reported(qtbot: QtBot, replay: Replay) -> None:
-    dialog = dialog_of(qtbot, replay, Query())
-    await settled()
+async def test_deleted_recording_shows_error(qtbot: QtBot, replay: Replay) -> None:
+    dialog = open_dialog(qtbot, replay, Query())
+    await wait_for_tasks()
+
     replay.recording_path.unlink()
     user.click(dialog.copy)
     user.click(dialog.scopes[-1])
-    await settled()
+    await wait_for_tasks()
+
     assert replay.recording_path.name in dialog.message.text()
     assert preview_of(dialog) == dialog.message.text()
     assert dialog.preview_note.text() == ""
@@ -342,24 +375,29 @@ async def test_recording_that_has_gone_is_reported(qtbot: QtBot, replay: Replay)
         ),
     ],
 )
-async def test_scope_names_a_range_with_one_end(qtbot: QtBot, monitor: Monitor, query: Query, text: str) -> None:
-    dialog = dialog_of(qtbot, monitor, query)
-    await settled()
+async def test_scope_label_for_open_ended_range(qtbot: QtBot, monitor: Monitor, query: Query, text: str) -> None:
+    dialog = open_dialog(qtbot, monitor, query)
+    await wait_for_tasks()
+
     assert dialog.scopes[0].text() == text
 
 
-async def test_closing_the_dialog_cancels_its_tasks(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
-    dialog = dialog_of(qtbot, replay)
+async def test_close_cancels_tasks(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
+    dialog = open_dialog(qtbot, replay)
+
     dialog.reject()
     assert not dialog.isVisible()
-    await settled()
+
+    await wait_for_tasks()
     assert preview_of(dialog) == ""
 
 
-async def test_scopes_say_what_is_written_and_widen_it(qtbot: QtBot, monitor: Monitor) -> None:
-    chosen = EventFilter(text="added", since_ns=AT_NS - NS, until_ns=AT_NS + NS)
-    dialog = dialog_of(qtbot, monitor, Query(frozenset({RowKind.MEMBERSHIP, RowKind.ELECTIONS}), chosen))
-    await settled()
+async def test_scope_labels_and_counts(qtbot: QtBot, monitor: Monitor) -> None:
+    event_filter = EventFilter(text="added", since_ns=AT_NS - NS, until_ns=AT_NS + NS)
+
+    dialog = open_dialog(qtbot, monitor, Query(frozenset({RowKind.MEMBERSHIP, RowKind.ELECTIONS}), event_filter))
+    await wait_for_tasks()
+
     assert [(scope.text(), count.text()) for scope, count in zip(dialog.scopes, dialog.counts, strict=True)] == [
         ("Elections and membership with “added”, 22:13:19 to 22:13:21", "1 row"),
         ("Elections and membership with “added”, in the whole recording", "2 rows"),
@@ -368,42 +406,45 @@ async def test_scopes_say_what_is_written_and_widen_it(qtbot: QtBot, monitor: Mo
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("typed", ["", "node1.eu-west", "node1.log.old", "/", "."])
-async def test_typed_name_is_kept(qtbot: QtBot, monitor: Monitor, typed: str) -> None:
-    dialog = dialog_of(qtbot, monitor)
-    user.fill(dialog.path, typed)
+@pytest.mark.parametrize("file_name", ["", "node1.eu-west", "node1.log.old", "/", "."])
+async def test_typed_name_is_kept(qtbot: QtBot, monitor: Monitor, file_name: str) -> None:
+    dialog = open_dialog(qtbot, monitor)
+    user.fill(dialog.path, file_name)
     assert dialog.format is Format.CSV
+
     for choice in (dialog.scopes[-1], dialog.formats.buttons[Format.MARKDOWN]):
         user.click(choice)
-    assert dialog.path.text() == typed
-    await settled()
+
+    assert dialog.path.text() == file_name
+    await wait_for_tasks()
 
 
-async def test_suffix_chooses_the_format_and_both_folder_and_format_are_remembered(
-    qtbot: QtBot, monitor: Monitor, tmp_path: Path
-) -> None:
+async def test_folder_and_format_are_remembered(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     settings = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
-    await save(dialog_of(qtbot, monitor, settings=settings), tmp_path / "a.MD")
+
+    # The suffix selects the format, regardless of case.
+    await save(open_dialog(qtbot, monitor, settings=settings), tmp_path / "a.MD")
     assert (tmp_path / "a.MD").read_text("utf-8").startswith("# ")
-    again = dialog_of(qtbot, monitor, settings=settings)
-    offered = Path(again.path.text())
-    assert offered.parent == tmp_path
-    assert offered.suffix == ".md"
-    assert again.format == Format.MARKDOWN
-    await settled()
+
+    next_dialog = open_dialog(qtbot, monitor, settings=settings)
+    suggested_path = Path(next_dialog.path.text())
+    assert suggested_path.parent == tmp_path
+    assert suggested_path.suffix == ".md"
+    assert next_dialog.format == Format.MARKDOWN
+    await wait_for_tasks()
 
 
 @pytest.mark.parametrize("answer", ["Cancel", "Replace"])
-async def test_existing_file_is_replaced_only_after_asking(
-    qtbot: QtBot, monitor: Monitor, tmp_path: Path, answer: str
-) -> None:
+async def test_overwrite_needs_confirmation(qtbot: QtBot, monitor: Monitor, tmp_path: Path, answer: str) -> None:
     path = tmp_path / "a.csv"
     path.write_text("old")
-    dialog = dialog_of(qtbot, monitor)
+    dialog = open_dialog(qtbot, monitor)
+
     await save(dialog, path)
     assert path.read_text("utf-8") == "old"
+
     user.answer(dialog, answer)
-    await settled()
+    await wait_for_tasks()
     assert (path.read_text("utf-8") == "old") is (answer == "Cancel")
 
 
@@ -416,59 +457,68 @@ async def test_existing_file_is_replaced_only_after_asking(
         (Query(ALL_KINDS, parse_filter("node4 /removed/")), ("--kind", "all", "--text", "node4 /removed/")),
     ],
 )
-async def test_dialog_and_command_write_the_same_rows(
+async def test_output_matches_cli_export(
     qtbot: QtBot, tmp_path: Path, query: Query, arguments: tuple[str, ...]
 ) -> None:
     recording = tmp_path / "a.helios"
-    window = tmp_path / "window.csv"
-    command = tmp_path / "command.csv"
-    observations, _words = played([(name, 2) for name in ("added", "error", "Leader", "status", "removed")])
+    dialog_csv = tmp_path / "window.csv"
+    cli_csv = tmp_path / "command.csv"
+    observations, _texts = played([(name, 2) for name in ("added", "error", "Leader", "status", "removed")])
     write_journal(recording, observations)
     replay = await open_replay(recording, ClusterConfig("Test", (), Credentials()))
-    await save(dialog_of(qtbot, replay, query), window)
-    options = ("export", str(recording), "--utc", "--out", str(command), *arguments)
+
+    await save(open_dialog(qtbot, replay, query), dialog_csv)
+    options = ("export", str(recording), "--utc", "--out", str(cli_csv), *arguments)
     process = await asyncio.create_subprocess_exec(sys.executable, "-m", "helios_desktop", *options)
     assert await process.wait() == 0
-    assert "node4 was removed" in window.read_text("utf-8")
-    assert window.read_bytes() == command.read_bytes()
+
+    assert "node4 was removed" in dialog_csv.read_text("utf-8")
+    assert dialog_csv.read_bytes() == cli_csv.read_bytes()
 
 
-def test_default_name_is_unused_in_any_format(
+def test_default_name_is_unique_across_formats(
     monitor: Monitor, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(QStandardPaths, "writableLocation", lambda _kind: str(tmp_path))
+
     for _export in range(3):
         default_path(monitor, ".csv", str(tmp_path / "deleted")).with_suffix(".md").touch()
+
     assert len(list(tmp_path.glob("*.md"))) == 3
 
 
 @pytest.mark.parametrize(
     "text", ["https://evil.example/a_b", "www.evil.example", "a@evil.example", "`http://a.example`|\\http://b.example"]
 )
-def test_markdown_has_no_link_from_a_server(qtbot: QtBot, text: str) -> None:
+def test_markdown_does_not_link_server_text(qtbot: QtBot, text: str) -> None:
     view = QTextEdit()
     qtbot.addWidget(view)
     error = Event("error", 0, "", "node1", "", ServerError(f"see {text} now"), tick(0))
     row = event_row(0, error)
+
     view.setMarkdown(TABLE_HEAD + markdown_line(row, None))
+
     assert "href" not in view.toHtml()
     assert row.text in view.toPlainText()
 
 
-async def test_markdown_has_the_promised_rows_and_all_steps_share_one_timeline(
-    qtbot: QtBot, live: FakeCluster, tmp_path: Path
-) -> None:
+async def test_markdown_counts_grouped_rows(qtbot: QtBot, live: FakeCluster, tmp_path: Path) -> None:
     for number in range(24):
         live.now_s += 0.1
         live.frame("node1", "error", {"error": f"fault {number % 12}"})
-    with mock.patch("helios_desktop.core.export.event_source.Timeline", wraps=Timeline) as built:
-        dialog = dialog_of(qtbot, live.monitor, Query(frozenset({RowKind.ERRORS})))
-        await settled()
+
+    with mock.patch("helios_desktop.core.export.event_source.Timeline", wraps=Timeline) as timeline_class:
+        dialog = open_dialog(qtbot, live.monitor, Query(frozenset({RowKind.ERRORS})))
+        await wait_for_tasks()
         assert dialog.size_note.text().startswith("24 rows")
+
         user.click(dialog.formats.buttons[Format.MARKDOWN])
-        await settled()
+        await wait_for_tasks()
         assert dialog.counts[0].text() == "24 ungrouped"
         assert dialog.size_note.text().partition(",")[0] == "12 rows"
+
         await save(dialog, tmp_path / "rows.md")
     assert (tmp_path / "rows.md").read_text("utf-8").count("fault ") == 12
-    assert built.call_count == 1
+
+    # Counting, previewing and saving share one timeline.
+    assert timeline_class.call_count == 1

@@ -1,4 +1,7 @@
-"""A group of rows has its exact count and first time, however little of it a page has."""
+"""Tests for paging through event floods.
+
+A row group must report its exact count and start time even if only part of it is on the page.
+"""
 
 import asyncio
 from collections.abc import Iterator
@@ -25,9 +28,9 @@ MIDNIGHT_S = 20_000 * 86_400
 
 @pytest.fixture(scope="module")
 def journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Errors from 23:50 to 00:20, with a pause from 00:09 to 00:15."""
+    """Return a journal with errors from 23:50 to 00:20, except between 00:09 and 00:15."""
     path = tmp_path_factory.mktemp("flood") / "journal"
-    with ThreadPoolExecutor() as pool:  # this thread can have the window's loop
+    with ThreadPoolExecutor() as pool:  # the main thread may already have the Qt event loop
         recording = record_days(
             path, MIDNIGHT_S + 1_200, 1_800, lambda s: "calm" if s < 10 or 1_140 < s < 1_500 else "errors"
         )
@@ -44,19 +47,21 @@ def timeline(journal: Path) -> Iterator[Timeline]:
 @pytest.mark.slow
 @pytest.mark.parametrize("step", [1, 2, 5, 100])
 @pytest.mark.parametrize(
-    "chosen", [EventFilter(), EventFilter(text="failed"), EventFilter(since_ns=(MIDNIGHT_S + 100) * NS)]
+    "event_filter", [EventFilter(), EventFilter(text="failed"), EventFilter(since_ns=(MIDNIGHT_S + 100) * NS)]
 )
-def test_each_page_has_whole_groups(
-    timeline: Timeline, step: int, chosen: EventFilter, monkeypatch: pytest.MonkeyPatch
+def test_pages_contain_complete_groups(
+    timeline: Timeline, step: int, event_filter: EventFilter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    query = Query(filter=chosen)
+    query = Query(filter=event_filter)
     expected = [(row, list(rows)) for row, rows in group_repeats(timeline.newest(query, 10_000), UTC)]
     monkeypatch.setattr(loader, "STEP", step)
     monkeypatch.setattr(loader, "_MAX_ROWS", step)
     pager = Pager(timeline, query, UTC, Page())
+
     pages = [*(pager.around((MIDNIGHT_S + second) * NS) for second in (-400, 0, 310, 700)), pager.newest()]
     while pages[-1].has_older:
         pages.append(Pager(timeline, query, UTC, pages[-1]).older())
+
     assert all((row, unbundled(rows)) in expected for page in pages for row, rows in page.groups)
     assert all(set(page.rows) <= {row for group in page.groups for row in group.rows} for page in pages)
     assert not pages[-1].has_newer
@@ -64,37 +69,42 @@ def test_each_page_has_whole_groups(
 
 
 @pytest.mark.slow
-def test_flood_is_counted_without_reading_it(timeline: Timeline) -> None:
-    with patch.object(index, "event_row", wraps=event_row) as read:
+def test_flood_is_counted_without_full_read(timeline: Timeline) -> None:
+    with patch.object(index, "event_row", wraps=event_row) as event_row_spy:
         page = Pager(timeline, Query(frozenset({RowKind.ERRORS})), UTC, Page()).newest()
+
     assert [(row.at_ns // NS - MIDNIGHT_S, row.subject) for row, _rows in page.groups] == [
         (900, "node1 reported an error 300 times:"),
         (0, "node1 reported an error 541 times:"),
         (-590, "node1 reported an error 590 times:"),
     ]
-    assert read.call_count == 10
+    assert event_row_spy.call_count == 10
 
 
 @pytest.mark.parametrize("step", [4, 100])
-def test_page_of_a_growing_flood_follows_or_counts_what_is_new(
-    timeline: Timeline, step: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_growing_flood(timeline: Timeline, step: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A held page counts the new rows, and a following page includes them."""
     monkeypatch.setattr(loader, "STEP", step)
     query = Query(frozenset({RowKind.ERRORS}))
-    earlier = Query(query.kinds, EventFilter(until_ns=timeline.newest(query, 3)[-1].at_ns))
-    shown = Pager(timeline, earlier, UTC, Page()).newest()
-    pager = Pager(timeline, query, UTC, shown)
-    assert pager.held().rows == shown.rows
+    earlier_query = Query(query.kinds, EventFilter(until_ns=timeline.newest(query, 3)[-1].at_ns))
+    page = Pager(timeline, earlier_query, UTC, Page()).newest()
+
+    pager = Pager(timeline, query, UTC, page)
+
+    assert pager.held().rows == page.rows
     assert pager.held().unseen == 3
-    assert "297 times" in shown.groups[0].row.subject
+    assert "297 times" in page.groups[0].row.subject
     assert [group.row for group in pager.followed().groups] == [group.row for group in pager.newest().groups]
 
 
-def test_burst_of_periodic_messages_leaves_no_hole_while_the_range_moves_on(timeline: Timeline) -> None:
+def test_periodic_burst_leaves_no_gap(timeline: Timeline) -> None:
+    """The page stays contiguous if the time range advances during a burst."""
     kinds = frozenset({RowKind.PERIODIC})
     step = loader.STEP
     rows = timeline.newest(Query(kinds), 4 * step)
-    moved = Query(kinds, EventFilter(since_ns=rows[3 * step - 1].at_ns))
-    page = Pager(timeline, moved, UTC, Page(rows[2 * step :])).followed()
+    later_query = Query(kinds, EventFilter(since_ns=rows[3 * step - 1].at_ns))
+
+    page = Pager(timeline, later_query, UTC, Page(rows[2 * step :])).followed()
+
     assert len(page.rows) >= step
     assert page.rows == rows[: len(page.rows)]

@@ -1,4 +1,4 @@
-"""The header of the timeline: chips, the search field with its messages, and the filters that menus offer."""
+"""Tests for the timeline header: chips, search field and filter menus."""
 
 import pytest
 from PySide6.QtCore import Qt
@@ -19,21 +19,23 @@ from tests.support.qt import user
 
 @pytest.fixture
 def header(qtbot: QtBot, live: FakeCluster) -> TimelineHeader:
-    made = TimelineHeader(view_of(live), lambda: (0, live.now_s))
-    qtbot.addWidget(made)
-    made.resize(scaled(1_000), 100)
-    made.show()
-    return made
+    header = TimelineHeader(view_of(live), lambda: (0, live.now_s))
+    qtbot.addWidget(header)
+    header.resize(scaled(1_000), 100)
+    header.show()
+    return header
 
 
-def open_menu() -> QMenu:
+def active_menu() -> QMenu:
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)
     return menu
 
 
-def test_chips_without_rows_or_room_are_in_the_menu(qtbot: QtBot) -> None:
-    def shown() -> list[str]:
+def test_chip_overflow_menu(qtbot: QtBot) -> None:
+    """Chips that have no rows or do not fit move to the menu."""
+
+    def visible_chips() -> list[str]:
         return [button.text() for button in chips.buttons.values() if button.isVisible()]
 
     chips = Chips()
@@ -42,109 +44,143 @@ def test_chips_without_rows_or_room_are_in_the_menu(qtbot: QtBot) -> None:
     chips.show()
     counts: dict[RowKind, int | None] = dict.fromkeys(RowKind, 0)
     counts |= {RowKind.FAULTS: 2, RowKind.ERRORS: 12_345, RowKind.PERIODIC: None, RowKind.NOTES: 1}
+
+    # Chips stay visible while their counts are pending.
     chips.show_counts(counts)
     chips.show_counts({})
-    assert shown() == ["Faults …", "Errors …", "Periodic …"]
+    assert visible_chips() == ["Faults …", "Errors …", "Periodic …"]
+
     chips.show_counts(counts)
-    assert shown() == ["Faults 2", "Errors 12 k", "Periodic"]
+    assert visible_chips() == ["Faults 2", "Errors 12 k", "Periodic"]
     assert "only on request" in chips.buttons[RowKind.PERIODIC].toolTip()
     assert chips.more.toolTip() == "More kinds of rows"
+
+    # A selected chip has priority when space is limited.
     errors = chips.buttons[RowKind.ERRORS]
     user.click(errors)
     chips.resize(errors.sizeHint().width() + chips.more.sizeHint().width() + 20, 40)
-    assert shown() == ["Errors 12 k"]
-    for checked, kinds in (([], {RowKind.ERRORS, RowKind.NOTES}), (["Notes 1"], {RowKind.ERRORS})):
+    assert visible_chips() == ["Errors 12 k"]
+
+    # The menu toggles the hidden chips.
+    for checked_titles, kinds in (([], {RowKind.ERRORS, RowKind.NOTES}), (["Notes 1"], {RowKind.ERRORS})):
         user.click(chips.more)
-        entries = open_menu().actions()
+        entries = active_menu().actions()
         assert len(entries) == len(RowKind) - 1
-        assert [entry.text() for entry in entries if entry.isChecked()] == checked
-        user.choose(open_menu(), "Notes")
+        assert [entry.text() for entry in entries if entry.isChecked()] == checked_titles
+        user.choose(active_menu(), "Notes")
         assert chips.kinds == kinds
+
     user.click(errors)
-    assert shown() == ["Faults 2"]
+    assert visible_chips() == ["Faults 2"]
+
     chips.resize(chips.buttons[RowKind.FAULTS].sizeHint().width() + 10, 40)
-    assert shown() == []
+    assert visible_chips() == []
+
+    # Closed menus are deleted.
     qtbot.waitUntil(lambda: not chips.findChildren(QMenu))
 
 
-def test_search_field_is_shown_while_it_is_needed(qtbot: QtBot, header: TimelineHeader) -> None:
+def test_search_field_collapses_when_unused(qtbot: QtBot, header: TimelineHeader) -> None:
     header.chips.show_counts(dict.fromkeys(RowKind, 1))
     header.resize(scaled(700), 100)
     search = header.search
-    changed = QSignalSpy(header.changed)
-    left = QSignalSpy(header.left)
+    changed_spy = QSignalSpy(header.changed)
+    left_spy = QSignalSpy(header.left)
     assert not search.isVisible()
+
+    # Submitting the same text twice changes the filter once.
     user.click(header.search_button)
     user.press(header, "X, Return, Return")
     assert header.filter == EventFilter(text="x")
-    assert changed.count() == 1
-    assert left.count() == 2
+    assert changed_spy.count() == 1
+    assert left_spy.count() == 2
+
+    # A field with text stays visible without focus.
     header.export.setFocus()
     assert search.isVisible()
+
     user.click(header.search_button)
-    assert search.hasFocus() is True
+    assert search.hasFocus()
     assert search.selectedText() == "x"
+
+    # An empty field collapses when it loses focus.
     user.press(header, "Esc")
     qtbot.waitUntil(lambda: header.filter == EventFilter())
     assert search.isVisible()
     header.export.setFocus()
     assert not search.isVisible()
+
+    # Errors are shown even while the field is collapsed.
     header.show_counts({}, (), "Cannot read.")
-    assert header.message.isVisible() is True
+    assert header.message.isVisible()
     assert header.message.text() == "Cannot read."
 
 
-def test_matches_are_counted_unless_the_filter_has_a_mistake(header: TimelineHeader) -> None:
+def test_match_count_message(header: TimelineHeader) -> None:
     def message(**counts: int | None) -> str:
-        listed = {RowKind.ERRORS, RowKind.FAULTS}
-        header.show_counts({RowKind(kind): count for kind, count in counts.items()}, listed, "")
+        listed_kinds = {RowKind.ERRORS, RowKind.FAULTS}
+        header.show_counts({RowKind(kind): count for kind, count in counts.items()}, listed_kinds, "")
         return header.message.text()
 
     assert message(errors=1, faults=2) == ""
+
     header.choose(EventFilter(text="x"))
     assert message(errors=1) == "Searching…"
     assert message(errors=1, faults=None) == "1 match"
     assert message(errors=1, faults=2, notes=4) == "3 matches, and 4 in other kinds of rows"
-    for typed, said, kind in (("/(/", "not a valid", "problem"), ("x", "3 matches", "faint")):
-        user.fill(header.search, typed)
+
+    # A syntax error replaces the count until it is corrected.
+    for text, expected, kind in (("/(/", "not a valid", "problem"), ("x", "3 matches", "faint")):
+        user.fill(header.search, text)
         user.press(header, "Return")
-        assert said in message(errors=1, faults=2)
+        assert expected in message(errors=1, faults=2)
         assert header.message.property("kind") == kind
 
 
-def test_nodes_are_chosen_from_a_menu_or_completed(qtbot: QtBot, header: TimelineHeader) -> None:
-    def button() -> tuple[str, str, str]:
-        return header.nodes.text(), header.nodes.toolTip(), header.nodes.accessibleName()
-
+def test_node_filter_button(qtbot: QtBot, header: TimelineHeader) -> None:
     header.choose(parse_filter("node:node1,node3 x"))
     assert header.nodes.text() == "2 nodes"
     assert "node3" in header.nodes.toolTip()
+
+    # A click clears the node filter.
     user.click(header.nodes)
     assert header.search.text() == "x"
-    assert button() == ("All nodes", "", "Nodes")
+    assert header.nodes.text() == "All nodes"
+    assert header.nodes.toolTip() == ""
+    assert header.nodes.accessibleName() == "Nodes"
+
+    # Without a node filter, a click opens the menu.
     user.click(header.nodes)
-    user.choose(open_menu(), "node2")
+    user.choose(active_menu(), "node2")
     assert header.search.text() == "node:node2 x"
-    assert button()[::2] == ("node2", "Show all nodes")
+    assert header.nodes.text() == "node2"
+    assert header.nodes.accessibleName() == "Show all nodes"
     qtbot.waitUntil(lambda: not header.findChildren(QMenu))
+
+
+def test_node_name_completion(qtbot: QtBot, header: TimelineHeader) -> None:
     popup = header.search.completer().popup()
     assert popup is not None
+
     user.fill(header.search, "no")
     for key in (Qt.Key.Key_Down, Qt.Key.Key_Return):
         QTest.keyClick(popup, key)
     assert header.search.text() == "node:"
-    assert popup.isVisible() is True
+    assert popup.isVisible()
     assert popup.model().rowCount() == 3
+
+    # Typing continues after the highlighted completion.
     QTest.keyClicks(popup, "N")
     QTest.keyClick(popup, Qt.Key.Key_Down)
     QTest.keyClicks(popup, "0")
     qtbot.waitUntil(lambda: header.filter == parse_filter("node:node10"))
 
 
-def test_words_give_way_in_a_narrow_header_and_grow_in_a_wide_one(header: TimelineHeader) -> None:
+def test_labels_adapt_to_width(header: TimelineHeader) -> None:
     title = next(label for label in header.findChildren(QLabel) if label.text() == "Timeline")
-    assert header.more_graphs.isVisible() is False
-    assert header.unseen_button.isVisible() is False
+    assert not header.more_graphs.isVisible()
+    assert not header.unseen_button.isVisible()
+
     for width, has_more, has_title, text in (
         (700, False, False, ""),
         (900, False, True, ""),
@@ -156,25 +192,32 @@ def test_words_give_way_in_a_narrow_header_and_grow_in_a_wide_one(header: Timeli
         assert title.isVisible() == has_title
         assert header.search_button.text() == text
         assert ("Filter" in header.search_button.toolTip()) is (not text)
-    before = {part: part.fontInfo().pixelSize() for part in (title, header.export)}
+
+    # A wide header uses larger fonts.
+    original_sizes = {part: part.fontInfo().pixelSize() for part in (title, header.export)}
     header.resize(WIDE_PX, 100)
-    assert all(part.fontInfo().pixelSize() > px for part, px in before.items())
+    assert all(part.fontInfo().pixelSize() > px for part, px in original_sizes.items())
 
 
-def test_new_incidents_are_counted_on_a_button(header: TimelineHeader) -> None:
+def test_new_incidents_button(header: TimelineHeader) -> None:
     button = header.unseen_button
+
     header.show_new_incidents(3)
-    assert button.isVisible() is True
+    assert button.isVisible()
     assert button.text() == "3 new"
     assert "3 new incidents" in button.toolTip()
+
     header.show_new_incidents(0)
     assert not button.isVisible()
 
 
 @pytest.mark.parametrize("observer", ["", "a", "b"])
-def test_menu_of_a_row_narrows_the_filter_by_each_of_its_values(observer: str) -> None:
+def test_row_menu_filter_choices(observer: str) -> None:
     row = Row(key="", at_ns=0, kind=RowKind.ERRORS, type="error", subject="", nodes=("a",), observer=observer)
-    assert {title: filter_text(chosen) for title, chosen in filter_choices(EventFilter(text="x"), row)} == {
+
+    choices = filter_choices(EventFilter(text="x"), row)
+
+    assert {title: filter_text(event_filter) for title, event_filter in choices} == {
         "Only a": "node:a x",
         "Not a": "-node:a x",
         "Only error": "type:error x",
@@ -185,13 +228,14 @@ def test_menu_of_a_row_narrows_the_filter_by_each_of_its_values(observer: str) -
     }
 
 
-def test_field_is_shown_if_it_fits(qtbot: QtBot, header: TimelineHeader) -> None:
+def test_search_field_is_shown_if_it_fits(qtbot: QtBot, header: TimelineHeader) -> None:
     header.resize(scaled(700), 100)
     assert header.search.isVisible()
     assert header.search_button.isHidden()
 
     header.chips.show_counts(dict.fromkeys(RowKind, 1))
     qtbot.waitUntil(header.search.isHidden)
+
     user.click(header.search_button)
     header.resize(WIDE_PX, 100)
     assert header.search_button.isHidden()

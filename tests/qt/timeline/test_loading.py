@@ -1,4 +1,4 @@
-"""The timeline without a window: which rows it loads, when it follows the present, and where it scrolls."""
+"""Tests for the standalone timeline panel: paging, following live events and scrolling."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable
@@ -30,12 +30,12 @@ def time_of(number: int) -> int:
     return (START_S + 1 + number) * NS
 
 
-def down(newest: int, oldest: int) -> list[int]:
+def descending(newest: int, oldest: int) -> list[int]:
     return list(range(newest, oldest - 1, -1))
 
 
 class PanelDriver:
-    """A timeline that is refreshed only by the test, and a cluster that reports numbered errors."""
+    """Driver for a manually refreshed timeline panel and a cluster that reports numbered errors."""
 
     def __init__(self, fake: FakeCluster) -> None:
         self.fake = fake
@@ -51,18 +51,18 @@ class PanelDriver:
         self.panel.show_source()
 
     async def refresh(self) -> None:
-        """Load what is new."""
+        """Refresh the panel and wait for new rows to load."""
         self.panel.refresh()
         await self.tasks.wait()
 
-    async def errors(self, numbers: Iterable[int]) -> None:
-        """Report an error for each number, at its time."""
+    async def report_errors(self, numbers: Iterable[int]) -> None:
+        """Report one error per number at `time_of(number)`, then refresh."""
         for number in numbers:
             self.fake.now_s, self.events[number] = time_of(number) // NS, self.fake.monitor.log.end
             self.fake.frame("node2", "error", {"error": f"fault {number}"})
         await self.refresh()
 
-    async def listed(self) -> list[int]:
+    async def listed_errors(self) -> list[int]:
         """Wait for the rows, and return the numbers of the errors among them."""
         await self.tasks.wait()
         return [int(line.row.text.split()[-1]) for line in self.panel.model.lines if line.row.type == "error"]
@@ -73,8 +73,8 @@ class PanelDriver:
         return abs(int(self.rows.indexAt(self.rows.viewport().rect().center()).data().split()[-1]) - number) <= 1
 
     @property
-    def selected(self) -> list[int | None]:
-        """The events of the selected rows."""
+    def selected_events(self) -> list[int | None]:
+        """The event numbers of the selected rows."""
         return [row.event for row in self.rows.selected_rows()]
 
     def click_top(self) -> None:
@@ -85,295 +85,355 @@ class PanelDriver:
 
 @pytest.fixture
 async def driver(qapp: QApplication, live: FakeCluster) -> AsyncIterator[PanelDriver]:
-    made = PanelDriver(live)
-    await made.tasks.wait()
-    yield made
-    made.panel.close()
-    made.panel.close_files()
-    await made.tasks.wait()
-    await made.view.navigator.shut_down()
-    made.panel.deleteLater()
+    driver = PanelDriver(live)
+    await driver.tasks.wait()
+    yield driver
+    driver.panel.close()
+    driver.panel.close_files()
+    await driver.tasks.wait()
+    await driver.view.navigator.shut_down()
+    driver.panel.deleteLater()
 
 
-async def test_scrolling_from_a_time_loads_every_row_once_in_both_directions(driver: PanelDriver) -> None:
+async def test_scrolling_pages_in_both_directions(driver: PanelDriver) -> None:
+    """Scrolling away from a given time loads every row exactly once."""
     rows = driver.rows
     last = 3 * STEP + 50
-    await driver.errors(range(last + 1))
+    await driver.report_errors(range(last + 1))
+
+    # Jump within the loaded page.
     driver.panel.scroll_to(time_of(last - 20))
     assert await driver.is_centred(last - 20)
-    assert await driver.listed() == down(last, last - STEP + 1)
+    assert await driver.listed_errors() == descending(last, last - STEP + 1)
+
+    # Jump outside the loaded page.
     driver.panel.scroll_to(time_of(STEP + 20))
     assert await driver.is_centred(STEP + 20)
     await driver.refresh()
-    assert await driver.listed() == down(2 * STEP + 20, 21)
+    assert await driver.listed_errors() == descending(2 * STEP + 20, 21)
+
+    # Scroll down to the oldest row.
     bar = rows.verticalScrollBar()
     bar.setValue(bar.maximum() - 1)
-    assert await driver.listed() == down(2 * STEP + 20, 0)
+    assert await driver.listed_errors() == descending(2 * STEP + 20, 0)
     rows.scrollToBottom()
     assert not driver.panel.is_loading
+
+    # Scroll up to the newest row, one page at a time.
     for top, newest in ((2 * STEP + 20, 3 * STEP + 20), (3 * STEP + 20, last)):
         assert driver.header.newer.text() == "Newest"
         rows.scrollToTop()
-        assert await driver.listed() == down(newest, 0)
+        assert await driver.listed_errors() == descending(newest, 0)
         assert await driver.is_centred(top)
     assert driver.header.newer.isHidden()
-    await driver.errors([last + 1])
-    assert await driver.listed() == down(last, 0)
+
+    # New rows are only counted until the list is scrolled to the top.
+    await driver.report_errors([last + 1])
+    assert await driver.listed_errors() == descending(last, 0)
     assert driver.header.newer.text() == "1 newer"
+
     rows.scrollToTop()
     await until(driver.header.newer.isHidden)
-    before = await driver.listed()
-    await driver.errors([last + 2])
-    assert await driver.listed() == down(last + 2, before[-1])
+    previous_errors = await driver.listed_errors()
+    await driver.report_errors([last + 2])
+    assert await driver.listed_errors() == descending(last + 2, previous_errors[-1])
 
 
-async def test_button_loads_older_rows_if_the_list_is_too_short_to_scroll(driver: PanelDriver) -> None:
+async def test_older_button_loads_rows(driver: PanelDriver) -> None:
+    """The button replaces scrolling if the list is too short to scroll."""
     driver.panel.resize(300, (STEP + 5) * driver.rows.sizeHintForRow(0))
-    await driver.errors(range(STEP + 10))
+    await driver.report_errors(range(STEP + 10))
+
     user.click(driver.rows.older)
-    assert await driver.listed() == down(STEP + 9, 0)
-    assert driver.rows.older.isVisible() is False
-    assert driver.header.newer.isVisible() is False
+
+    assert await driver.listed_errors() == descending(STEP + 9, 0)
+    assert not driver.rows.older.isVisible()
+    assert not driver.header.newer.isVisible()
 
 
-async def test_older_rows_stay_although_the_list_is_too_short_to_scroll(driver: PanelDriver) -> None:
+async def test_short_list_keeps_older_page(driver: PanelDriver) -> None:
+    """A list that is too short to scroll does not jump to the newest rows on refresh."""
     driver.panel.resize(300, (STEP + 20) * driver.rows.sizeHintForRow(0))
-    await driver.errors(range(2 * STEP + 10))
+    await driver.report_errors(range(2 * STEP + 10))
+
     driver.panel.scroll_to(time_of(0))
     await driver.tasks.wait()
     await driver.refresh()
-    assert await driver.listed() == down(STEP, 0)
+
+    assert await driver.listed_errors() == descending(STEP, 0)
 
 
-async def test_chosen_length_moves_with_the_present_but_not_during_a_pause(driver: PanelDriver) -> None:
+async def test_sliding_range_stops_while_paused(driver: PanelDriver) -> None:
     driver.length_s = 2
-    await driver.errors(range(4))
-    await driver.errors([4, 5])
-    assert await driver.listed() == [5, 4, 3]
+    await driver.report_errors(range(4))
+    await driver.report_errors([4, 5])
+    assert await driver.listed_errors() == [5, 4, 3]
+
     driver.view.navigator.pause()
-    await driver.errors([6, 7])
-    assert await driver.listed() == [5, 4, 3]
+    await driver.report_errors([6, 7])
+    assert await driver.listed_errors() == [5, 4, 3]
 
 
-async def test_selected_time_has_its_headline_although_the_timeline_is_hidden(driver: PanelDriver) -> None:
+async def test_hidden_panel_provides_past_headline(driver: PanelDriver) -> None:
     driver.panel.hide()
     go_on(driver.fake, 5, term=4)
     driver.fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
     go_on(driver.fake, 15, leader="node2", term=5, nodes=NODES[1:])
+
     driver.view.navigator.pause()
     await driver.tasks.wait()
+
     assert driver.view.past is not None
     assert driver.view.past.health.headline.startswith("node1 ")
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
-async def test_selected_time_is_not_called_healthy_if_the_rows_cannot_be_read(
-    recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
-) -> None:
+async def test_unreadable_history_is_not_healthy(recorded: FakeCluster, driver: PanelDriver, tmp_path: Path) -> None:
     go_on(recorded, 5)
     path = await written(recorded)
     show(driver.view, await open_replay(path, recorded.monitor.config))
     driver.view.navigator.select_time(driver.view.end_ns - NS)
     await until(lambda: driver.view.past and not driver.view.missing)
+
     await asyncio.to_thread(path.rename, tmp_path / "moved")
     driver.panel.reload()
     await driver.tasks.wait()
+
     assert driver.view.missing == UNREADABLE
 
 
-async def test_pause_holds_the_rows_until_their_count_is_clicked(driver: PanelDriver) -> None:
-    await driver.errors(range(STEP))
+async def test_pause_holds_rows_until_newer_clicked(driver: PanelDriver) -> None:
+    await driver.report_errors(range(STEP))
     driver.view.navigator.pause()
+
     for numbers, text in (([STEP], "1 newer"), (range(STEP + 1, 2 * STEP + 1), f"{STEP}+ newer")):
-        await driver.errors(numbers)
-        assert await driver.listed() == down(STEP - 1, 0)
+        await driver.report_errors(numbers)
+        assert await driver.listed_errors() == descending(STEP - 1, 0)
         assert driver.header.newer.text() == text
+
     user.click(driver.header.newer)
-    assert await driver.listed() == down(2 * STEP, STEP + 1)
+    assert await driver.listed_errors() == descending(2 * STEP, STEP + 1)
     assert driver.rows.hasFocus()
 
 
-async def test_only_a_selection_among_periodic_messages_holds_the_rows(driver: PanelDriver) -> None:
-    await driver.errors([0])
+async def test_selection_holds_only_periodic_list(driver: PanelDriver) -> None:
+    """A selection holds back new rows only while periodic messages are listed."""
+    await driver.report_errors([0])
     select_event(driver.view, driver.events[0])
     await driver.tasks.wait()
-    await driver.errors([1])
-    assert await driver.listed() == [1, 0]
-    assert driver.selected == [driver.events[0]]
+
+    await driver.report_errors([1])
+    assert await driver.listed_errors() == [1, 0]
+    assert driver.selected_events == [driver.events[0]]
+
     driver.header.chips.choose(RowKind.ERRORS, RowKind.PERIODIC)
-    await driver.errors([2])
-    assert await driver.listed() == [1, 0]
-    assert driver.selected == [driver.events[0]]
+    await driver.report_errors([2])
+    assert await driver.listed_errors() == [1, 0]
+    assert driver.selected_events == [driver.events[0]]
+
     user.click(driver.header.newer)
-    await driver.errors([3])
-    assert await driver.listed() == [3, 2, 1, 0]
-    assert driver.selected == []
+    await driver.report_errors([3])
+    assert await driver.listed_errors() == [3, 2, 1, 0]
+    assert driver.selected_events == []
 
 
-async def test_new_query_shows_the_pinned_time_or_the_selected_row_or_the_top(driver: PanelDriver) -> None:
-    await driver.errors(range(60))
+async def test_scroll_position_after_query_change(driver: PanelDriver) -> None:
+    await driver.report_errors(range(60))
     for number in (20, 40):
         select_event(driver.view, driver.events[number])
-        assert driver.selected == []
+        assert driver.selected_events == []
         assert await driver.is_centred(number)
+
+    # The selected row stays centred.
     driver.header.choose(EventFilter(text="fault"))
     assert await driver.is_centred(40)
-    assert driver.selected == [driver.events[40]]
+    assert driver.selected_events == [driver.events[40]]
+
+    # Without a selection, the list scrolls to the top.
     driver.view.navigator.open_page(None)
     driver.view.set_appearance(DARK, TimeStyle.RELATIVE)
     await driver.tasks.wait()
     assert driver.rows.verticalScrollBar().value() == 0
+
+    # A selected time is centred.
     driver.view.navigator.select_time(time_of(30))
     driver.header.clear()
     assert await driver.is_centred(30)
 
 
 @pytest.mark.slow
-async def test_typed_range_comes_before_the_selected_one_and_that_before_the_followed_one(driver: PanelDriver) -> None:
+async def test_time_range_precedence(driver: PanelDriver) -> None:
     driver.length_s = 2
-    await driver.errors(range(6))
-    assert await driver.listed() == [5, 4, 3]
+    await driver.report_errors(range(6))
+    assert await driver.listed_errors() == [5, 4, 3]
+
+    # A selected range overrides the sliding range.
     driver.view.navigator.select_range((time_of(1) / NS, time_of(3) / NS))
     await until(lambda: len(driver.panel.page.rows) == 2)
-    assert await driver.listed() == [2, 1]
-    for chosen, numbers in (
+    assert await driver.listed_errors() == [2, 1]
+
+    # A range in the filter overrides both.
+    for event_filter, numbers in (
         (EventFilter(since_ns=time_of(4)), [5, 4]),
         (EventFilter(until_ns=time_of(2)), [1, 0]),
         (EventFilter(text="fault", since_ns=time_of(9)), []),
         (EventFilter(text="fault", until_ns=time_of(0)), []),
     ):
-        driver.header.choose(chosen)
-        assert await driver.listed() == numbers
+        driver.header.choose(event_filter)
+        assert await driver.listed_errors() == numbers
         assert driver.rows.accessibleDescription() == ("" if numbers else "No rows match in this time range.")
 
 
-async def test_chips_count_the_matches_and_totals_ignore_the_filter(driver: PanelDriver) -> None:
+async def test_filter_affects_chips_but_not_totals(driver: PanelDriver) -> None:
     def chips() -> list[str]:
         return [driver.header.chips.buttons[kind].text() for kind in (RowKind.ERRORS, RowKind.PERIODIC)]
 
-    await driver.errors(range(3))
+    await driver.report_errors(range(3))
     assert chips() == ["Errors 3", "Periodic 3"]
+
     driver.header.choose(EventFilter(text="absent"))
     assert chips() == ["Errors …", "Periodic"]
     assert driver.header.message.text() == "Searching…"
+
     await driver.tasks.wait()
     assert chips() == ["Errors 0", "Periodic"]
     assert driver.header.message.text() == "0 matches"
     assert driver.panel.totals is not None
     assert driver.panel.totals[RowKind.ERRORS] == 3
+
     driver.header.clear()
     assert chips() == ["Errors …", "Periodic …"]
 
 
-async def test_other_cluster_empties_the_list_at_once_and_the_list_says_why(driver: PanelDriver) -> None:
+async def test_switching_cluster_clears_list(driver: PanelDriver) -> None:
     panel = driver.panel
     notice = driver.rows.accessibleDescription
     changes = QSignalSpy(driver.panel.page_changed)
-    await driver.errors([0])
+    await driver.report_errors([0])
+
     show(driver.view, FakeCluster(name="Other").monitor)
     assert panel.model.lines == []
     assert panel.totals is None
     assert notice() == "Searching…"
     assert changes.count() == 2
+
     await driver.tasks.wait()
     assert notice() == "Waiting for the first message."
+
     show(driver.view, driver.fake.monitor)
     show(driver.view, None)
-    assert await driver.listed() == []
+    assert await driver.listed_errors() == []
     assert notice() == "Not connected."
-    assert panel.is_loading is False
+    assert not panel.is_loading
     assert panel.open_export() is None
 
 
 @pytest.mark.slow
-async def test_file_follows_the_chosen_length(recorded: FakeCluster, driver: PanelDriver) -> None:
+async def test_replay_respects_range_length(recorded: FakeCluster, driver: PanelDriver) -> None:
     driver.fake = recorded
-    await driver.errors(range(200, 205))
+    await driver.report_errors(range(200, 205))
     show(driver.view, await open_replay(await written(recorded), recorded.monitor.config))
-    assert await driver.listed() == down(204, 200)
+    assert await driver.listed_errors() == descending(204, 200)
+
     driver.panel.refresh()
     assert not driver.panel.is_loading
+
     driver.length_s = 3
     driver.panel.show_query()
     select_event(driver.view, driver.events[201])
-    assert await driver.listed() == down(204, 201)
-    assert driver.selected == [driver.events[201]]
+    assert await driver.listed_errors() == descending(204, 201)
+    assert driver.selected_events == [driver.events[201]]
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
-async def test_unreadable_journal_is_reported_and_leaves_the_rows_in_memory(
+async def test_unreadable_journal_falls_back_to_memory(
     recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
 ) -> None:
     await asyncio.to_thread((await written(recorded)).rename, tmp_path / "moved")
-    other, driver.fake, message = driver.fake, recorded, driver.header.message
+    other_cluster = driver.fake
+    driver.fake = recorded
+    message = driver.header.message
+
     show(driver.view, recorded.monitor)
     await driver.tasks.wait()
-    await driver.errors([200])
-    assert await driver.listed() == [200]
+    await driver.report_errors([200])
+
+    assert await driver.listed_errors() == [200]
     assert message.text().startswith("Cannot read older events: ")
     assert message.text().endswith(". Showing only those in memory.")
+
+    # Switching to another cluster clears the error.
     driver.header.clear()
-    show(driver.view, other.monitor)
+    show(driver.view, other_cluster.monitor)
     await driver.tasks.wait()
     assert not message.isVisible()
 
 
 @pytest.mark.slow
-async def test_incidents_are_stepped_through_from_the_latest(driver: PanelDriver) -> None:
+async def test_step_through_incidents(driver: PanelDriver) -> None:
     fake = driver.fake
     panel = driver.panel
     navigator = driver.view.navigator
-    for term, calm_s in ((4, 5), (6, 80), (8, 80)):
+    for term, stable_s in ((4, 5), (6, 80), (8, 80)):
         fake.phase("node1", Phase.LIVE)
-        go_on(fake, calm_s, term=term)
+        go_on(fake, stable_s, term=term)
         fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
         go_on(fake, 15, leader="node2", term=term + 1, nodes=NODES[1:])
     driver.header.chips.choose(RowKind.FAULTS)
     await driver.refresh()
     keys = [incident.key for incident in panel.incidents()]
     assert len(keys) == 3
-    for step, place in ((1, 2), (-1, 1), (-1, 0), (-1, 0), (1, 1), (1, 2)):
+
+    # Stepping starts at the latest incident and stops at the oldest.
+    for step, index in ((1, 2), (-1, 1), (-1, 0), (-1, 0), (1, 1), (1, 2)):
         panel.step_to_incident(step)
         await driver.tasks.wait()
         assert navigator.incident is not None
-        assert navigator.incident.incident.key == keys[place]
-        assert [row.incident and row.incident.key for row in driver.rows.selected_rows()] == [keys[place]]
+        assert navigator.incident.incident.key == keys[index]
+        assert [row.incident and row.incident.key for row in driver.rows.selected_rows()] == [keys[index]]
+
+    # Going live clears the selection, whether it came from stepping or from a click.
     navigator.go_live()
     await driver.tasks.wait()
-    assert driver.selected == []
+    assert driver.selected_events == []
+
     driver.click_top()
-    assert len(driver.selected) == 1
-    assert panel.is_loading is False
-    assert bool(navigator.incident) is True
+    assert len(driver.selected_events) == 1
+    assert not panel.is_loading
+    assert navigator.incident
+
     navigator.go_live()
     await driver.tasks.wait()
-    assert driver.selected == []
+    assert driver.selected_events == []
 
     navigator.pause()
     before_ns = panel.page.rows[0].until_ns
     go_on(fake, 10, leader="node2", term=9, nodes=NODES[1:])
     await driver.refresh()
-    assert panel.page.rows[0].until_ns > before_ns, "a fault that lasts grows, even while the rows are held"
+    assert panel.page.rows[0].until_ns > before_ns, "an ongoing fault is extended even while the rows are held"
 
 
 @pytest.mark.slow
-async def test_previous_incident_is_not_that_of_the_selected_row(driver: PanelDriver) -> None:
-    for calm_s in (5, 80, 10):  # the last two faults are one incident
+async def test_previous_incident_skips_current(driver: PanelDriver) -> None:
+    """Stepping back from an incident's second fault selects the preceding incident."""
+    for stable_s in (5, 80, 10):  # the last two faults are one incident
         driver.fake.phase("node3", Phase.LIVE)
-        go_on(driver.fake, calm_s)
+        go_on(driver.fake, stable_s)
         driver.fake.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
         go_on(driver.fake, 20, nodes=NODES[:2])
     await driver.refresh()
     first, second = driver.panel.incidents()
     assert driver.rows.select(lambda row: row.fault is not None and row.at_ns > second.since_ns)
+
     driver.panel.step_to_incident(-1)
     await driver.tasks.wait()
+
     assert [row.incident for row in driver.rows.selected_rows()] == [first]
 
 
-async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: PanelDriver) -> None:
+async def test_new_incidents_button_resets_view(driver: PanelDriver) -> None:
     view = driver.view
     header = driver.header
     view.navigator.open_node("node1")
@@ -383,24 +443,29 @@ async def test_button_of_new_incidents_removes_all_that_could_hide_them(driver: 
     header.chips.choose(RowKind.ERRORS)
     view.navigator.pause()
     header.show_new_incidents(1)
+
     user.click(header.unseen_button)
+
     assert view.node is None
-    assert view.is_present is True
+    assert view.is_present
     assert driver.panel.query == Query()
 
 
-async def test_menu_copies_the_row_and_clears_the_filter(driver: PanelDriver) -> None:
+async def test_context_menu_copy_and_clear_filter(driver: PanelDriver) -> None:
     def choose(title: str) -> str:
         user.click(driver.rows.viewport(), QPoint(20, 5), user.RIGHT)
         user.choose(driver.panel.findChildren(QMenu)[-1], title)
         return QGuiApplication.clipboard().text()
 
     driver.header.choose(EventFilter(text="fault"))
-    await driver.errors([0])
+    await driver.report_errors([0])
+
     driver.panel.setFocus()
     user.press(driver.rows, "Ctrl+C")
     assert QToolTip.text() == "Nothing to copy: select a row first."
+
     assert choose("Copy as text") == "2023-11-14 22:13:21.000 UTC  node2 reported an error: fault 0"
     assert choose("Copy raw") == driver.fake.monitor.log[driver.events[0]].observation.text
+
     choose("Clear the filter")
     assert driver.panel.query == Query()

@@ -1,4 +1,4 @@
-"""The list of the timeline with rows that the test makes: its lines, mouse and keyboard, and what is painted."""
+"""Tests for the timeline's list view with synthetic rows: model, mouse and keyboard input, and painting."""
 
 import random
 from collections.abc import Iterable
@@ -45,7 +45,7 @@ def group(*seconds: int) -> RowGroup:
 
 
 class ListDriver:
-    """A list with room for five lines."""
+    """Driver for a row list that is five lines high."""
 
     def __init__(self, view: ViewContext) -> None:
         self.view = view
@@ -53,7 +53,7 @@ class ListDriver:
         self.row_px = dimensions_for(WIDTH).row
         self.rows = RowList(view, self.model)
         self.opened: list[str] = []
-        self.rows.opened.connect(lambda opened: self.opened.append(opened.key))
+        self.rows.opened.connect(lambda opened_row: self.opened.append(opened_row.key))
         self.rows.resize(WIDTH, 5 * self.row_px)
         self.rows.show()
 
@@ -62,66 +62,87 @@ class ListDriver:
         self.model.show([single(second) for second in seconds])
 
     def at(self, line: int) -> QPoint:
-        """Return a point of a line, counted from the top of the view."""
+        """Return a point inside a line, counted from the top of the view."""
         return QPoint(20, line * self.row_px + self.row_px // 2)
 
     def text(self, line: int) -> str:
         """Return the text of a line, counted from the top of the view."""
         return str(self.rows.indexAt(self.at(line)).data())
 
-    def picture(self, *groups: RowGroup) -> QImage:
-        """List these rows, and return what is painted."""
+    def render(self, *groups: RowGroup) -> QImage:
+        """Show the groups and return an image of the viewport."""
         self.model.show(groups)
         return self.rows.viewport().grab().toImage()
 
 
 @pytest.fixture
 def driver(qtbot: QtBot, fake: FakeCluster) -> ListDriver:
-    made = ListDriver(view_of(fake))
-    qtbot.addWidget(made.rows)
-    return made
+    driver = ListDriver(view_of(fake))
+    qtbot.addWidget(driver.rows)
+    return driver
 
 
 @pytest.mark.usefixtures("qapp")
-def test_lines_keep_their_identity_while_others_come_go_and_move(fake: FakeCluster) -> None:
+def test_model_updates_keep_persistent_indexes(fake: FakeCluster) -> None:
     model = TimelineModel(view_of(fake))
-    chance = random.Random(1)
+    rng = random.Random(1)
     QAbstractItemModelTester(model, QAbstractItemModelTester.FailureReportingMode.Warning, model)
-    kinds = (model.rowsInserted, model.rowsRemoved, model.rowsMoved, model.dataChanged)
-    spies = [QSignalSpy(signal) for signal in kinds]
+    inserts = QSignalSpy(model.rowsInserted)
+    removals = QSignalSpy(model.rowsRemoved)
+    moves = QSignalSpy(model.rowsMoved)
+    data_changes = QSignalSpy(model.dataChanged)
+
     for _turn in range(20):
-        before = {line.key: QPersistentModelIndex(model.index(place)) for place, line in enumerate(model.lines)}
-        groups = [single(second) for second in chance.sample(range(8), chance.randrange(8))]
+        old_indexes = {
+            line.key: QPersistentModelIndex(model.index(position)) for position, line in enumerate(model.lines)
+        }
+        groups = [single(second) for second in rng.sample(range(8), rng.randrange(8))]
         model.show(groups)
-        keys = [shown.row.key for shown in groups]
-        assert [model.index(place).data() for place in range(model.rowCount())] == keys
-        assert [index.data() for index in before.values()] == [key if key in keys else None for key in before]
-    assert [spy.count() > 0 for spy in spies] == [True, True, True, False]
+        keys = [row_group.row.key for row_group in groups]
+        assert [model.index(position).data() for position in range(model.rowCount())] == keys
+        assert [index.data() for index in old_indexes.values()] == [key if key in keys else None for key in old_indexes]
+
+    assert inserts.count() > 0
+    assert removals.count() > 0
+    assert moves.count() > 0
+    assert data_changes.count() == 0
+
+    # A row whose text changes is updated in place.
     model.show([single(1)])
     model.show([single(1, rest="has ended")])
-    assert spies[-1].at(0)[:2] == [model.index(0), model.index(0)]
+    assert data_changes.at(0)[:2] == [model.index(0), model.index(0)]
     assert model.index(0).data() == "row 1 has ended"
 
 
-def test_heading_is_only_read_while_a_row_has_a_tip_and_can_be_selected(driver: ListDriver) -> None:
+def test_accessible_text_and_tooltips(driver: ListDriver) -> None:
     driver.model.show([single(86_400, duration="2 s")])
     heading = driver.model.index(0)
-    below = driver.model.index(1)
+    row_index = driver.model.index(1)
     role = Qt.ItemDataRole
+
     assert heading.data(role.AccessibleTextRole) == "15 Nov"
     assert heading.data(role.ToolTipRole) is None
-    assert below.data(role.AccessibleTextRole) == "2023-11-15 22:13:20.000 UTC  row 86400  2 s"
-    assert "22:13:20.000" in below.data(role.ToolTipRole)
+    assert row_index.data(role.AccessibleTextRole) == "2023-11-15 22:13:20.000 UTC  row 86400  2 s"
+    assert "22:13:20.000" in row_index.data(role.ToolTipRole)
+
+
+def test_day_heading_is_not_selectable(driver: ListDriver) -> None:
+    driver.model.show([single(86_400, duration="2 s")])
+    row_index = driver.model.index(1)
     assert driver.rows.select(lambda _row: True)
+
+    # Click the heading, then the empty area below the row.
     for line in (0, 3):
         user.click(driver.rows.viewport(), driver.at(line))
-    assert driver.rows.selectedIndexes() == [below]
+
+    assert driver.rows.selectedIndexes() == [row_index]
     assert driver.opened == []
 
 
-def test_keys_open_rows_and_fold_groups(driver: ListDriver) -> None:
+def test_keys_open_rows_and_toggle_groups(driver: ListDriver) -> None:
     driver.model.show([single(4), group(3, 2), single(1)])
     driver.rows.select(partial(eq, row(1)))
+
     for keys, opened, lines in (
         ("Home, R", ["row 4"], 3),
         ("Return", ["row 4"], 3),
@@ -136,6 +157,8 @@ def test_keys_open_rows_and_fold_groups(driver: ListDriver) -> None:
         driver.opened.clear()
         user.press(driver.rows, keys)
         assert (driver.opened, driver.model.rowCount()) == (opened, lines), keys
+
+    # Selecting a row programmatically expands its group but opens nothing.
     driver.opened.clear()
     for second in (3, 2):
         assert driver.rows.select(partial(eq, row(second)))
@@ -147,28 +170,36 @@ def test_keys_open_rows_and_fold_groups(driver: ListDriver) -> None:
 
 def test_only_a_plain_click_opens_a_row(driver: ListDriver) -> None:
     driver.show(range(4))
-    for line, button, modifier, selected in (
+
+    for line, button, modifier, expected_events in (
         (2, user.LEFT, user.NO_MODIFIER, [2]),
         (0, user.LEFT, Qt.KeyboardModifier.ControlModifier, [0, 2]),
         (2, user.RIGHT, user.NO_MODIFIER, [0, 2]),
         (3, user.RIGHT, user.NO_MODIFIER, [3]),
     ):
         user.click(driver.rows.viewport(), driver.at(line), button, modifier)
-        assert [found.event for found in driver.rows.selected_rows()] == selected
+        assert [selected_row.event for selected_row in driver.rows.selected_rows()] == expected_events
         assert driver.opened == ["row 2"]
 
 
-def test_rows_stay_in_view_when_the_list_changes_or_shrinks(driver: ListDriver) -> None:
+def test_scroll_position_is_stable(driver: ListDriver) -> None:
+    # A list that is scrolled to the top shows new rows.
     driver.show(range(30, 0, -1))
     driver.show(range(40, 0, -1))
     assert driver.text(0) == "row 40"
+
+    # Elsewhere, the visible rows stay in place.
     driver.rows.scroll_to(row(20).at_ns + 1)
     assert driver.text(2) == "row 20"
     driver.show(second for second in range(90, 0, -1) if second != 22)
     assert driver.text(2) == "row 20"
+
+    # Shrinking keeps the selected row in view.
     user.click(driver.rows.viewport(), driver.at(4))
     driver.rows.resize(WIDTH, 3 * driver.row_px)
     assert driver.text(2) == "row 18"
+
+    # An off-screen selection is revealed by a key press, but not by a resize.
     driver.rows.scrollToTop()
     driver.rows.resize(WIDTH, 4 * driver.row_px)
     assert driver.text(0) == "row 90"
@@ -176,36 +207,48 @@ def test_rows_stay_in_view_when_the_list_changes_or_shrinks(driver: ListDriver) 
     assert driver.text(3) == "row 17"
 
 
-def test_pointer_and_graphs_mark_the_time_of_a_row_in_view(driver: ListDriver) -> None:
+def test_graph_cursor_highlights_visible_row(driver: ListDriver) -> None:
     driver.show(range(100, 0, -10))
+
     for second, key in ((88, "row 90"), (101, None), (72, "row 70"), (20, None), (100, "row 100"), (None, None)):
         driver.rows.point(None if second is None else row(second).at_ns)
         assert driver.rows.delegate.pointed == key
+
+
+def test_hover_emits_row_time(driver: ListDriver) -> None:
+    driver.show(range(100, 0, -10))
     times: list[int | None] = []
     driver.rows.pointed.connect(times.append)
+
     for line in (1, 2):
         user.point(driver.rows.viewport(), driver.at(line))
     QApplication.sendEvent(driver.rows, QEvent(QEvent.Type.Leave))
+
     assert times[-2:] == [row(80).at_ns, None]
 
 
-def test_button_leads_to_the_rows_that_scrolling_cannot_reach(driver: ListDriver) -> None:
+def test_older_button_visibility_and_position(driver: ListDriver) -> None:
     rows = driver.rows
     assert not rows.older.isVisible()
+
+    # The button appears only if older rows exist and the list cannot scroll.
     for count, has_older, is_offered in ((20, True, False), (2, False, False), (2, True, True)):
         driver.show(range(count))
         rows.offer_older(has_older=has_older)
         assert rows.older.isVisible() is is_offered
+
+    # It is centred on the bottom line.
     assert rows.older.y() == 4 * driver.row_px
     assert rows.older.height() == driver.row_px
     assert rows.older.geometry().center().x() == pytest.approx(WIDTH / 2, abs=2)
+
     rows.resize(WIDTH, 8 * driver.row_px)
     rows.viewport().grab()
     assert rows.older.y() == 7 * driver.row_px
     assert rows.older.width() == rows.older.sizeHint().width()
 
 
-def test_rows_that_differ_look_different(driver: ListDriver) -> None:
+def test_row_variants_render_differently(driver: ListDriver) -> None:
     changes: list[dict[str, Any]] = [
         {},
         {"subject": "another"},
@@ -218,40 +261,55 @@ def test_rows_that_differ_look_different(driver: ListDriver) -> None:
         {"severity": Severity.WARNING},
         {"severity": Severity.WARNING, "is_lasting": True},
     ]
-    pictures = [driver.picture(single(1, **change)) for change in changes]
-    for loud in (single(1, type="latency_rise"), single(1, severity=Severity.WARNING, kind=RowKind.FAULTS)):
-        assert driver.picture(loud) == pictures[-1]
-    pictures += [driver.picture(single(1 + days * 86_400)) for days in (1, 2)]
-    pictures += [driver.picture(), driver.picture(RowGroup(row(1), (row(2), row(1))))]
+    images = [driver.render(single(1, **change)) for change in changes]
+
+    # Latency spikes and faults look like an ongoing warning.
+    for prominent_group in (single(1, type="latency_rise"), single(1, severity=Severity.WARNING, kind=RowKind.FAULTS)):
+        assert driver.render(prominent_group) == images[-1]
+
+    # Add day headings, an empty list, a group, a highlight, a selection and a notice.
+    images += [driver.render(single(1 + days * 86_400)) for days in (1, 2)]
+    images += [driver.render(), driver.render(RowGroup(row(1), (row(2), row(1))))]
     driver.rows.point(row(1).at_ns)
-    pictures.append(driver.picture(single(1)))
+    images.append(driver.render(single(1)))
     driver.rows.select(lambda _row: True)
-    pictures.append(driver.picture(single(1)))
+    images.append(driver.render(single(1)))
     driver.rows.show_notice("No rows match.")
-    pictures.append(driver.picture())
-    assert [pictures.index(picture) for picture in pictures] == list(range(len(pictures)))
+    images.append(driver.render())
+
+    # No two images are equal.
+    assert [images.index(image) for image in images] == list(range(len(images)))
 
 
-def test_long_sentence_ends_before_the_duration_and_the_arrow(driver: ListDriver) -> None:
-    for inside in ((row(1),), (row(2), row(1))):
-        short, long = (driver.picture(RowGroup(row(1, duration="12 s", rest=rest), inside)) for rest in ("", "l" * 400))
-        end = short.rect().adjusted(short.width() - 52, 0, 0, 0)
-        assert short != long
-        assert short.copy(end) == long.copy(end) != driver.picture().copy(end)
+def test_long_text_does_not_cover_duration(driver: ListDriver) -> None:
+    """Long text is elided before the duration and the group's arrow."""
+    for members in ((row(1),), (row(2), row(1))):
+        short_image, long_image = (
+            driver.render(RowGroup(row(1, duration="12 s", rest=rest), members)) for rest in ("", "l" * 400)
+        )
+        right_edge = short_image.rect().adjusted(short_image.width() - 52, 0, 0, 0)
+
+        assert short_image != long_image
+        assert short_image.copy(right_edge) == long_image.copy(right_edge) != driver.render().copy(right_edge)
 
 
-def test_relative_time_is_the_age_of_the_row(driver: ListDriver, fake: FakeCluster) -> None:
+def test_relative_time_shows_row_age(driver: ListDriver, fake: FakeCluster) -> None:
     driver.view.set_appearance(DARK, TimeStyle.RELATIVE)
-    fresh = driver.picture(single(0))
+    initial_image = driver.render(single(0))
+
     fake.now_s += 5
-    assert driver.picture(single(0)) != fresh == driver.picture(single(5, subject="row 0"))
+
+    assert driver.render(single(0)) != initial_image == driver.render(single(5, subject="row 0"))
 
 
-def test_lost_member_has_the_symbol_of_a_critical_fault_and_a_slow_one_that_of_a_warning(driver: ListDriver) -> None:
-    def picture(cause: str, severity: Severity) -> QImage:
+def test_fault_symbols(driver: ListDriver) -> None:
+    """A lost member gets the critical symbol, and a slow member gets the warning symbol."""
+
+    def render(cause: str, severity: Severity) -> QImage:
         row = fault(cause, "a", 1, 9)
-        return driver.picture(single(1, kind=row.kind, severity=severity, fault=row.fault, is_loss=row.is_loss))
+        return driver.render(single(1, kind=row.kind, severity=severity, fault=row.fault, is_loss=row.is_loss))
 
-    warning = driver.picture(single(1, kind=RowKind.FAULTS, severity=Severity.WARNING))
-    assert picture("stopped", Severity.WARNING) == picture("data_lost", Severity.CRITICAL) != warning
-    assert picture("slow_replication", Severity.WARNING) == warning
+    warning = driver.render(single(1, kind=RowKind.FAULTS, severity=Severity.WARNING))
+
+    assert render("stopped", Severity.WARNING) == render("data_lost", Severity.CRITICAL) != warning
+    assert render("slow_replication", Severity.WARNING) == warning
