@@ -25,7 +25,7 @@ def test_missing_qt_has_a_next_step(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
 
 @needs_qt
-def test_loop_of_the_window_connects(tmp_path: Path) -> None:
+def test_gui_event_loop_connects(tmp_path: Path) -> None:
     result = result_of(DiagnosticStep.QT, tmp_path)
     assert result.outcome is Outcome.OK
     assert "its event loop can connect" in result.text
@@ -59,7 +59,7 @@ def test_sqlite_without_fts5_is_named(tmp_path: Path) -> None:
     assert "with FTS5" in result.text
 
 
-def test_settings_that_cannot_be_read_are_no_error_in_a_line(tmp_path: Path) -> None:
+def test_unreadable_settings_are_not_a_line_error(tmp_path: Path) -> None:
     SettingsFile(tmp_path).path.mkdir(parents=True)
     result = result_of(DiagnosticStep.SETTINGS, tmp_path)
     assert "settings.toml is ignored: cannot read the file" in result.text

@@ -60,8 +60,8 @@ def test_columns_stay_aligned_when_the_node_becomes_known() -> None:
 def test_escape_sequences_from_a_server_are_removed(is_coloured: bool) -> None:
     hostile = "x\x1b]0;title\x07\x9b31m\u202e\r\n"
     line = EventFormatter(UTC, is_coloured=is_coloured).line(event(hostile, hostile, hostile, ServerError(hostile)))
-    own = re.sub(r"\x1b\[[0-9;]*m", "", line)
-    assert own.isprintable()
+    plain_text = re.sub(r"\x1b\[[0-9;]*m", "", line)
+    assert plain_text.isprintable()
 
 
 def test_colour_depends_on_severity_and_is_reset() -> None:

@@ -61,28 +61,28 @@ def same_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[No
 
 
 @pytest.fixture
-def passed(monkeypatch: pytest.MonkeyPatch) -> Passed:
+def invoke(monkeypatch: pytest.MonkeyPatch) -> Passed:
     """Return a function that runs a line, and returns its live source and the arguments of one function."""
-    seen: list[Any] = []
+    calls: list[Any] = []
 
     @asynccontextmanager
     async def open_cluster(source: ResolvedSource, **options: bool) -> AsyncIterator[object]:
-        seen.extend([source, options])
+        calls.extend([source, options])
         yield SimpleNamespace(make_monitor=lambda _appender: None)
 
     async def body(*arguments: object, **_streams: object) -> int:
-        seen.extend(arguments)
+        calls.extend(arguments)
         return 7
 
     def run(line: str, function: str) -> list[Any]:
-        seen.clear()
+        calls.clear()
         module = import_module(f"helios_desktop.cli.commands.{line.split(maxsplit=1)[0]}")
         monkeypatch.setattr(export, "open_cluster", open_cluster)
         for name in ("open_cluster", "open_cluster_config"):
             monkeypatch.setattr(module, name, open_cluster, raising=False)
         monkeypatch.setattr(module, function, body)
         assert main.main(line.split()) == 7
-        return seen
+        return calls
 
     return run
 
@@ -91,7 +91,7 @@ WITH_PAST = DemoOptions(has_past=True)
 
 
 @pytest.fixture
-def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], startup.StartOptions]:
+def start_gui(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], startup.StartOptions]:
     """Return a function that runs a line, and returns how the window would start."""
     starts: list[startup.StartOptions] = []
     monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")
@@ -109,7 +109,7 @@ def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], startup.StartOpt
 
 
 @pytest.mark.parametrize(
-    ("line", "wanted"),
+    ("line", "expected"),
     [
         ("", OpenRequest(demo=WITH_PAST)),
         ("--demo", OpenRequest(SourceOptions(is_demo=True), demo=WITH_PAST)),
@@ -125,30 +125,30 @@ def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], startup.StartOpt
         ("./x.db", OpenRequest(recording=Path("x.db"), demo=WITH_PAST)),
     ],
 )
-def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], startup.StartOptions]) -> None:
-    assert started(line).request == wanted
+def test_gui_open_request(line: str, expected: OpenRequest, start_gui: Callable[[str], startup.StartOptions]) -> None:
+    assert start_gui(line).request == expected
 
 
-def test_screenshot_options(started: Callable[[str], startup.StartOptions]) -> None:
-    start = started("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
+def test_screenshot_options(start_gui: Callable[[str], startup.StartOptions]) -> None:
+    start = start_gui("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
     assert start.screenshot == Screenshot(Path("a.png"), 3.0, (1600, 900))
     assert start.theme == "dark"
-    assert started("a.helios --screenshot a.png").screenshot == Screenshot(Path("a.png"), 5.0, (1280, 800))
-    assert started("--demo").screenshot is None
+    assert start_gui("a.helios --screenshot a.png").screenshot == Screenshot(Path("a.png"), 5.0, (1280, 800))
+    assert start_gui("--demo").screenshot is None
 
 
-def test_source_can_be_a_recording(started: Callable[[str], startup.StartOptions]) -> None:
+def test_source_can_be_a_recording(start_gui: Callable[[str], startup.StartOptions]) -> None:
     Path("prod").write_text("any file", encoding="utf-8")
     for folder in ("localhost", "etcd", "night"):
         Path(folder).mkdir()
-    assert started("absent.helios").request == OpenRequest(recording=Path("absent.helios"), demo=WITH_PAST)
+    assert start_gui("absent.helios").request == OpenRequest(recording=Path("absent.helios"), demo=WITH_PAST)
     for line in ("prod", "night", "./etcd"):
-        assert started(line).request == OpenRequest(recording=Path(line), demo=WITH_PAST)
+        assert start_gui(line).request == OpenRequest(recording=Path(line), demo=WITH_PAST)
     with closing(sqlite3.connect("tail")) as database:
         database.execute("CREATE TABLE any (value)")
-    assert started("./tail").request == OpenRequest(recording=Path("tail"), demo=WITH_PAST)
+    assert start_gui("./tail").request == OpenRequest(recording=Path("tail"), demo=WITH_PAST)
     for line in ("localhost", "etcd", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
-        assert started(line).request == OpenRequest(SourceOptions(name=line.split()[-1]), demo=WITH_PAST)
+        assert start_gui(line).request == OpenRequest(SourceOptions(name=line.split()[-1]), demo=WITH_PAST)
 
 
 @pytest.mark.parametrize(
@@ -186,8 +186,8 @@ def test_source_can_be_a_recording(started: Callable[[str], startup.StartOptions
         ("trim a.helios --last 1h --out b", "trim", TrimOptions(A, B, TimeRange(BeforeEnd(3600 * NS)))),
     ],
 )
-def test_options_reach_the_command(line: str, function: str, value: object, passed: Passed) -> None:
-    assert value in passed(line, function)
+def test_options_reach_the_command(line: str, function: str, value: object, invoke: Passed) -> None:
+    assert value in invoke(line, function)
 
 
 @pytest.mark.parametrize(
@@ -204,18 +204,18 @@ def test_incidents_explains_follow(line: str, code: int, message: str, capsys: p
     assert message in capsys.readouterr().err
 
 
-def test_authentication_options(passed: Passed) -> None:
+def test_authentication_options(invoke: Passed) -> None:
     files = "--password-file p --token-file t --cacert a --cert c --key k"
-    source, *_rest = passed(f"tail https://h --user ops {files} --tls-server-name gw --allow-plain-text", "tail")
+    source, *_rest = invoke(f"tail https://h --user ops {files} --tls-server-name gw --allow-plain-text", "tail")
     assert source.cluster == SourceOptions(
         False, "https://h", "ops", Path("p"), Path("t"), Path("a"), Path("c"), Path("k"), "gw", True
     )
 
 
-def test_password_and_token_are_removed_from_the_environment(passed: Passed, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_password_and_token_are_removed_from_the_environment(invoke: Passed, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HELIOS_PASSWORD", "p1")
     monkeypatch.setenv("HELIOS_TOKEN", "t1")
-    source, *_rest = passed("tail localhost:8080 --user ada", "tail")
+    source, *_rest = invoke("tail localhost:8080 --user ada", "tail")
     assert not {"HELIOS_PASSWORD", "HELIOS_TOKEN"} & os.environ.keys()
     assert source.environment == {"HELIOS_PASSWORD": "p1", "HELIOS_TOKEN": "t1"}
     assert "p1" not in repr(source)
@@ -297,7 +297,7 @@ def test_usage_errors(line: str, capsys: pytest.CaptureFixture[str]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("line", "words"),
+    ("line", "message"),
     [
         ("tial prod-eu", "“tial” is not a command. Did you mean “tail”?"),
         ("--log-level debug tail --demo --for 1", "the command “tail”, put it first"),
@@ -308,9 +308,9 @@ def test_usage_errors(line: str, capsys: pytest.CaptureFixture[str]) -> None:
         ("tail nowhere", "No saved cluster named “nowhere”"),
     ],
 )
-def test_usage_error_with_hint(line: str, words: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_usage_error_with_hint(line: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.main(line.split()) == 2
-    assert words in capsys.readouterr().err
+    assert message in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("option", ["--password", "--token"])
@@ -326,12 +326,12 @@ def test_secret_as_argument_is_refused_and_not_repeated(
 
 
 @pytest.mark.parametrize(
-    ("line", "words"), [("--version", "helios-desktop "), ("--help", "Exit codes"), ("tail -h", "--raw")]
+    ("line", "message"), [("--version", "helios-desktop "), ("--help", "Exit codes"), ("tail -h", "--raw")]
 )
-def test_version_and_help_exit_with_success(line: str, words: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_version_and_help_exit_with_success(line: str, message: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main.main(line.split()) == 0
     text = capsys.readouterr().out
-    assert words in text
+    assert message in text
     assert "--or-terminal" not in text
     assert "--password " not in text
 

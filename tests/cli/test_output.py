@@ -1,4 +1,4 @@
-"""The output of commands suits its encoding, and numbers have ordinary spaces, so that `grep "2.0 s"` finds them."""
+"""Command output respects the stream encoding, and numbers use ordinary spaces so that `grep "2.0 s"` works."""
 
 import io
 import json
@@ -16,10 +16,10 @@ from tests.support.journals import frame
 
 
 def printed(line: str, encoding: str = "utf-8") -> str:
-    written = io.BytesIO()
-    stream: Any = EscapingStream(io.TextIOWrapper(written, encoding, newline="\n"))
+    buffer = io.BytesIO()
+    stream: Any = EscapingStream(io.TextIOWrapper(buffer, encoding, newline="\n"))
     write_all(stream, [line])
-    return written.getvalue().decode(encoding)
+    return buffer.getvalue().decode(encoding)
 
 
 @pytest.mark.parametrize(("encoding", "expected"), [("utf-8", "2.0 s, -820 µs\n"), ("ascii", "2.0 s, -820 us\n")])

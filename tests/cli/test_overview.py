@@ -46,7 +46,7 @@ async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
 
 
 @pytest.mark.slow
-async def test_pipe_gets_no_paragraph_only_because_the_clients_pause() -> None:
+async def test_client_pause_prints_nothing_to_pipe() -> None:
     cluster = idle_cluster(3)
     for _write in range(3):
         cluster.load.index += 1
@@ -55,13 +55,13 @@ async def test_pipe_gets_no_paragraph_only_because_the_clients_pause() -> None:
     assert text.count("Healthy\n") == 1
 
 
-async def test_overview_says_what_is_wrong_with_a_member_that_takes_part() -> None:
+async def test_overview_shows_problem_of_participating_member() -> None:
     text = await overview_of(*observations("slow_disk_of_leader"))
     assert "n1 has a slow disk\n" in text
     assert "  n1  ★ leader, term 3, slow disk\n" in text
 
 
-async def test_overview_says_what_is_not_seen_without_metrics() -> None:
+async def test_overview_explains_missing_metrics() -> None:
     text = await overview_of(*without_metrics().observations)
     assert text.count("No metrics from a, b and c. ") == 1
     assert "--metrics-port" in text
@@ -71,6 +71,6 @@ def test_lost_member_keeps_its_place() -> None:
     cluster = idle_cluster(3)
     cluster.run(3)
     health = cluster.state.health
-    lost = replace(health.members["b"], reachability=Reachability.UNREACHABLE)
-    lines = _members(replace(health, members={**health.members, "b": lost}), cluster.state)
+    lost_member = replace(health.members["b"], reachability=Reachability.UNREACHABLE)
+    lines = _members(replace(health, members={**health.members, "b": lost_member}), cluster.state)
     assert lines[1].startswith("  b  ✖")

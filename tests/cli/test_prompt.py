@@ -1,4 +1,4 @@
-"""Prompts on a real pseudo-terminal: hidden secrets, and a terminal that is left as it was."""
+"""Prompts on a real pseudo-terminal hide secrets and restore the terminal state."""
 
 import asyncio
 import io
@@ -49,10 +49,10 @@ class Terminal:
 async def terminal() -> AsyncIterator[Terminal]:
     keyboard, device = os.openpty()
     with os.fdopen(device, "w", encoding="utf-8") as stream:
-        made = Terminal(keyboard, stream)
+        pseudo_terminal = Terminal(keyboard, stream)
         before = termios.tcgetattr(device)
-        asyncio.get_running_loop().add_reader(keyboard, made.read)
-        yield made
+        asyncio.get_running_loop().add_reader(keyboard, pseudo_terminal.read)
+        yield pseudo_terminal
         asyncio.get_running_loop().remove_reader(keyboard)
         assert termios.tcgetattr(device) == before
     os.close(keyboard)

@@ -41,7 +41,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
-def recorded(tmp_path: Path) -> tuple[Path, list[Event]]:
+def recording(tmp_path: Path) -> tuple[Path, list[Event]]:
     """A minute with an election in the middle, and a malformed message."""
     path = tmp_path / "a.helios"
     return path, write_journal(path, [*scenario(60, elections=(30,)), frame(60.5, "{broken\x1b[31m")])
@@ -52,22 +52,22 @@ async def show(path: Path, out: OutputStream, err: OutputStream, **options: Any)
 
 
 async def test_tail_of_recording_has_the_same_lines_as_live(
-    recorded: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
+    recording: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
 ) -> None:
-    path, events = recorded
+    path, events = recording
     for as_json in (False, True):
-        shown = OutputStream()
-        assert await show(path, shown, err, as_json=as_json) == ExitCode.SUCCESS
+        output = OutputStream()
+        assert await show(path, output, err, as_json=as_json) == ExitCode.SUCCESS
         format_line = line_formatter(out, as_json=as_json, colour=False)
-        lines = shown.getvalue().splitlines()
+        lines = output.getvalue().splitlines()
         assert len(lines) == len(events)
         assert [line.split() for line in lines] == [format_line(event).split() for event in events]
 
 
 async def test_raw_tail_of_recording_has_only_received_messages(
-    recorded: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
+    recording: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
 ) -> None:
-    path, events = recorded
+    path, events = recording
     await show(path, out, err, is_raw=True)
     frames = [event.observation.text for event in events if event.observation.kind is Kind.FRAME]
     assert out.getvalue().splitlines() == list(dict.fromkeys(frames))
@@ -77,9 +77,9 @@ async def test_raw_tail_of_recording_has_only_received_messages(
 
 
 async def test_tail_of_recording_filters_by_type_and_time(
-    recorded: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
+    recording: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
 ) -> None:
-    path, _events = recorded
+    path, _events = recording
     await show(
         path,
         out,
@@ -100,9 +100,9 @@ async def test_tail_of_recording_filters_by_type_and_time(
     ],
 )
 async def test_damaged_recording_is_an_error_in_every_command(
-    recorded: tuple[Path, list[Event]], tmp_path: Path, out: OutputStream, err: OutputStream, change: str
+    recording: tuple[Path, list[Event]], tmp_path: Path, out: OutputStream, err: OutputStream, change: str
 ) -> None:
-    path, _events = recorded
+    path, _events = recording
     with closing(sqlite3.connect(path)) as connection, connection:
         connection.execute(f"UPDATE {change}")
 
@@ -125,16 +125,16 @@ async def test_damaged_recording_is_an_error_in_every_command(
 
 
 async def test_closed_pipe_is_success_and_full_disk_is_an_error(
-    recorded: tuple[Path, list[Event]], err: OutputStream
+    recording: tuple[Path, list[Event]], err: OutputStream
 ) -> None:
-    path, _events = recorded
+    path, _events = recording
     assert await show(path, OutputStream(breaks_with=errno.EPIPE), err) == ExitCode.SUCCESS
     with pytest.raises(CommandError, match="Cannot write the output"):
         await show(path, OutputStream(breaks_with=errno.ENOSPC), err)
 
 
-async def test_info_contents(recorded: tuple[Path, list[Event]], err: OutputStream) -> None:
-    path, events = recorded
+async def test_info_contents(recording: tuple[Path, list[Event]], err: OutputStream) -> None:
+    path, events = recording
     add_note(path, Note(1, START_NS + 30 * NS, None, None, "here it began", START_NS + 90 * NS))
     out = OutputStream()
     assert await info(path, InfoOptions(True, True), out=out, err=err) == ExitCode.SUCCESS
@@ -163,9 +163,9 @@ async def test_info_contents(recorded: tuple[Path, list[Event]], err: OutputStre
 
 
 async def test_info_check_finds_damage(
-    recorded: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
+    recording: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
 ) -> None:
-    path, _events = recorded
+    path, _events = recording
     content = bytearray(path.read_bytes())
     with JournalReader(path) as reader:
         (root,) = reader.connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'event_type'").fetchone()
@@ -176,8 +176,8 @@ async def test_info_check_finds_damage(
     assert caught.value.code == ExitCode.FAILURE
 
 
-async def test_commands_in_errors_quote_names_with_spaces(recorded: tuple[Path, list[Event]], tmp_path: Path) -> None:
-    path = recorded[0].rename(tmp_path / "last night.helios")
+async def test_commands_in_errors_quote_names_with_spaces(recording: tuple[Path, list[Event]], tmp_path: Path) -> None:
+    path = recording[0].rename(tmp_path / "last night.helios")
     with pytest.raises(CommandError, match=r"info '\S+[/\\]last night.helios'”"):
         resolve_range(path, TimeRange(since=START_NS + 3600 * NS), None)
     path.write_bytes(path.read_bytes()[:5000])
@@ -185,8 +185,8 @@ async def test_commands_in_errors_quote_names_with_spaces(recorded: tuple[Path, 
         resolve_range(path, TimeRange(), None)
 
 
-async def test_trim_creates_a_recording(recorded: tuple[Path, list[Event]], err: OutputStream) -> None:
-    path, _events = recorded
+async def test_trim_creates_a_recording(recording: tuple[Path, list[Event]], err: OutputStream) -> None:
+    path, _events = recording
     out = path.with_name("b.helios")
     bounds = TimeRange(TimeOfDay(10, 30, 20), BeforeEnd(20 * NS))
     since = TimeRange(since=BeforeEnd(int(20.5 * NS)))
@@ -201,7 +201,7 @@ async def test_trim_creates_a_recording(recorded: tuple[Path, list[Event]], err:
 
 
 @pytest.mark.parametrize(
-    ("make", "words"),
+    ("make", "message"),
     [
         (lambda path: None, "x.helios"),
         (lambda path: path.write_bytes(b""), "empty"),
@@ -211,15 +211,15 @@ async def test_trim_creates_a_recording(recorded: tuple[Path, list[Event]], err:
     ids=["missing", "empty", "foreign", "a folder"],
 )
 async def test_file_that_is_not_a_recording_is_an_error(
-    make: Callable[[Path], object], words: str, tmp_path: Path, out: OutputStream, err: OutputStream
+    make: Callable[[Path], object], message: str, tmp_path: Path, out: OutputStream, err: OutputStream
 ) -> None:
     path = tmp_path / "x.helios"
     make(path)
-    with pytest.raises(CommandError, match=words) as caught:
+    with pytest.raises(CommandError, match=message) as caught:
         await trim(TrimOptions(path, tmp_path / "y.helios", TimeRange(since=BeforeEnd(NS))), now_ns=START_NS, err=err)
     assert caught.value.code == ExitCode.FAILURE
     assert str(path) in str(caught.value)
-    with pytest.raises(CommandError, match=words):
+    with pytest.raises(CommandError, match=message):
         await info(path, InfoOptions(False, True), out=out, err=err)
 
 
@@ -249,15 +249,15 @@ async def test_signal_cancels_a_job(err: OutputStream) -> None:
 
 @pytest.mark.parametrize("command", ["info", "tail", "export", "report", "trim"])
 async def test_ctrl_c_interrupts_a_long_query(
-    recorded: tuple[Path, list[Event]],
+    recording: tuple[Path, list[Event]],
     tmp_path: Path,
     out: OutputStream,
     err: OutputStream,
     monkeypatch: pytest.MonkeyPatch,
     command: str,
 ) -> None:
-    path, _events = recorded
-    made = tmp_path / "made"
+    path, _events = recording
+    output_path = tmp_path / "made"
 
     def run_for_ever(reader: JournalReader) -> None:
         if IS_WINDOWS:
@@ -273,16 +273,16 @@ async def test_ctrl_c_interrupts_a_long_query(
     commands: dict[str, Callable[[], Coroutine[Any, Any, int]]] = {
         "info": lambda: info(path, InfoOptions(), out=out, err=err),
         "tail": lambda: show(path, out, err),
-        "export": lambda: export(path, ExportOptions(made), Format.EVENTS, now_ns=lambda: 0, err=err),
-        "report": lambda: report(path, ExportOptions(made), err=err),
-        "trim": lambda: trim(TrimOptions(path, made), now_ns=0, err=err),
+        "export": lambda: export(path, ExportOptions(output_path), Format.EVENTS, now_ns=lambda: 0, err=err),
+        "report": lambda: report(path, ExportOptions(output_path), err=err),
+        "trim": lambda: trim(TrimOptions(path, output_path), now_ns=0, err=err),
     }
     try:
         code = await commands[command]()
     except CommandError as error:
         code = error.code
     assert code == ExitCode.INTERRUPTED
-    assert not made.exists()
+    assert not output_path.exists()
 
 
 async def test_job_shows_progress_on_a_terminal() -> None:
@@ -298,11 +298,11 @@ async def test_job_shows_progress_on_a_terminal() -> None:
     assert err.getvalue().endswith("\r\x1b[K")
 
 
-async def test_missing_folder_is_found_before_reading(recorded: tuple[Path, list[Event]], err: OutputStream) -> None:
-    path, _events = recorded
+async def test_missing_folder_is_found_before_reading(recording: tuple[Path, list[Event]], err: OutputStream) -> None:
+    path, _events = recording
     out = path.parent / "absent" / "z.helios"
-    wanted = TrimOptions(path, out, TimeRange(since=BeforeEnd(30 * NS)))
+    options = TrimOptions(path, out, TimeRange(since=BeforeEnd(30 * NS)))
     with pytest.raises(CommandError, match="absent") as caught:
-        await trim(wanted, now_ns=START_NS, err=err)
+        await trim(options, now_ns=START_NS, err=err)
     assert caught.value.code == ExitCode.FAILURE
     assert not out.parent.exists()

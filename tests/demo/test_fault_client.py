@@ -1,4 +1,4 @@
-"""Faults that the window injects into the demo."""
+"""Fault injection from the GUI into the demo."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The demo opens with five minutes that the simulation has run, and the live part continues them."""
+"""The demo starts with five minutes of simulated history, which live data then continues."""
 
 import asyncio
 import time
@@ -25,7 +25,7 @@ from tests.support.waiting import until
 
 
 @pytest.mark.slow
-async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_path: Path) -> None:
+async def test_history_has_one_leader_crash_and_continues_live(tmp_path: Path) -> None:
     monitors: list[Monitor] = []
     journals: list[Path] = []
     live: list[Event] = []
@@ -60,7 +60,9 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
     assert [(outage.longest_ns or 0) < 5 * NS for outage in state.outages] == [True]
     incidents = [event.body for event in monitor.log.events(monitor.log.first) if isinstance(event.body, Incident)]
     assert {incident.nodes for incident in incidents} == {(first.leader,)}
-    evidence = describe_incident(next(known for known in incidents if known.is_closed), state, None).evidence
+    evidence = describe_incident(
+        next(candidate for candidate in incidents if candidate.is_closed), state, None
+    ).evidence
     assert sum("is down" in line.what for line in evidence) == 1
     # Alerts come from what listeners get.
     assert min(event.observation.received_ns for event in live) > started_ns
@@ -69,26 +71,26 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
         assert [run.started_ns for run in reader.runs()] == [config.past.since_ns]
 
 
-def test_the_past_reaches_the_present_on_a_slow_machine() -> None:
+def test_history_catches_up_on_slow_machine() -> None:
     clock = count(1_800_000_000 * NS, NS // 5)
-    reached: list[int] = []
-    past = DemoHistory(
+    catch_up_times: list[int] = []
+    history = DemoHistory(
         Simulation(seed=1, nodes=1, is_stable=True),
         now_ns=lambda: next(clock),
         speed=1,
-        on_present=lambda: reached.append(next(clock)),
+        on_present=lambda: catch_up_times.append(next(clock)),
     )
-    ticks_ns = [observation.received_ns for observation in past.observations if observation.kind is Kind.TICK]
+    ticks_ns = [observation.received_ns for observation in history.observations if observation.kind is Kind.TICK]
     assert ticks_ns[-1] - ticks_ns[0] > (PAST_S + 20) * NS
-    assert 0 <= reached[0] - ticks_ns[-1] < NS
+    assert 0 <= catch_up_times[0] - ticks_ns[-1] < NS
 
 
 @pytest.mark.slow
 async def test_slow_first_frames_leave_no_gap() -> None:
     now_ns = 1_800_000_000 * NS
     simulation = Simulation(seed=1, nodes=3, is_stable=True)
-    past = DemoHistory(simulation, now_ns=lambda: now_ns, speed=1, on_present=lambda: None)
-    monitor = Monitor(ClusterConfig("Demo", (), Credentials(), past=past), now_ns=lambda: now_ns)
+    history = DemoHistory(simulation, now_ns=lambda: now_ns, speed=1, on_present=lambda: None)
+    monitor = Monitor(ClusterConfig("Demo", (), Credentials(), past=history), now_ns=lambda: now_ns)
     live_kinds: list[Kind] = []
     monitor.listen(lambda observation, _events: live_kinds.append(observation.kind))
     await monitor.apply_seed_history()

@@ -1,4 +1,4 @@
-"""The messages that a client sends (guide, "Subscription Management")."""
+"""Client messages (protocol docs, "Subscription Management")."""
 
 import json
 
@@ -41,7 +41,7 @@ def test_missing_topic_is_off() -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "named"),
+    ("text", "field"),
     [
         ('{"type":"subscribe"}', "data"),
         ('{"type":"subscribe","data":null}', "data"),
@@ -55,10 +55,10 @@ def test_missing_topic_is_off() -> None:
         (b"\xff", "not a message"),
     ],
 )
-def test_invalid_request_names_the_field(text: str | bytes, named: str) -> None:
+def test_invalid_request_names_the_field(text: str | bytes, field: str) -> None:
     request = decode_request(text)
     assert isinstance(request, Refused)
-    assert named in request.reason
+    assert field in request.reason
 
 
 def test_unknown_requests_are_ignored() -> None:
@@ -66,8 +66,8 @@ def test_unknown_requests_are_ignored() -> None:
 
 
 def test_each_topic_has_message_types_except_pong_and_error() -> None:
-    governed = {topic_of(kind) for kind in MESSAGE_TYPES}
-    assert governed == ALL_TOPICS | {None}
+    topics = {topic_of(kind) for kind in MESSAGE_TYPES}
+    assert topics == ALL_TOPICS | {None}
     assert topic_of("pong") is None
     assert topic_of("error") is None
     assert topic_of("status_update") is Topic.STATUS

@@ -69,12 +69,12 @@ def test_unix_seconds_are_converted(unix_s: int | None, at_ns: int | None) -> No
 @pytest.mark.slow
 @given(st.text(alphabet="0123456789-:.,TtZz+ ", max_size=40) | st.text(max_size=40))
 def test_parser_never_raises_an_exception(text: str) -> None:
-    read = parse_timestamp(text)
-    assert read is None or isinstance(read, int)
+    parsed_ns = parse_timestamp(text)
+    assert parsed_ns is None or isinstance(parsed_ns, int)
 
 
 @given(st.integers(min_value=0, max_value=4_102_444_800 * 10**9))
-def test_formatted_values_are_parsed_again(at_ns: int) -> None:
+def test_format_parse_round_trip(at_ns: int) -> None:
     assert parse_timestamp(format_timestamp(at_ns)) == at_ns
 
 
@@ -102,5 +102,5 @@ def test_timestamps_agree_with_the_standard_library(at_us: int) -> None:
 
 @given(st.integers(min_value=0, max_value=9), st.integers(min_value=0, max_value=10**18))
 def test_fewer_digits_truncate(digits: int, at_ns: int) -> None:
-    read = parse_timestamp(format_timestamp(at_ns, digits))
-    assert read == at_ns - at_ns % 10 ** (9 - digits)
+    parsed_ns = parse_timestamp(format_timestamp(at_ns, digits))
+    assert parsed_ns == at_ns - at_ns % 10 ** (9 - digits)

@@ -100,5 +100,5 @@ def test_go_durations_are_parsed(duration_ns: int) -> None:
 
 @given(st.text(alphabet="0123456789.dhmsnuµ+- ", max_size=30))
 def test_parser_never_raises_an_exception(text: str) -> None:
-    read = parse_duration(text)
-    assert read is None or isinstance(read, int)
+    duration = parse_duration(text)
+    assert duration is None or isinstance(duration, int)

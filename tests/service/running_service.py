@@ -1,4 +1,4 @@
-"""Runs the gateway as a service, with a stand-in for systemd."""
+"""Run the gateway as a service under a fake systemd."""
 
 import asyncio
 import socket
@@ -65,9 +65,9 @@ class Running:
     async def open(self, account: dict[str, str] = ADMIN) -> aiohttp.ClientWebSocketResponse[bool]:
         """A socket that has had its first status."""
         headers = {"Authorization": f"Bearer {await log_in(self.url, **account)}"}
-        opened = await self.http.ws_connect(f"{self.url}/ws/cluster", headers=headers, autoclose=False)
-        assert (await opened.receive_json(timeout=60))["type"] == "status"
-        return opened
+        websocket = await self.http.ws_connect(f"{self.url}/ws/cluster", headers=headers, autoclose=False)
+        assert (await websocket.receive_json(timeout=60))["type"] == "status"
+        return websocket
 
 
 @asynccontextmanager

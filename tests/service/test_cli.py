@@ -18,7 +18,7 @@ from tests.support.systems import DATA_HOME, posix_files
 
 
 @pytest.mark.parametrize(
-    ("arguments", "says"),
+    ("arguments", "message"),
     [
         (["--host", "0.0.0.0"], "refusing to serve on 0.0.0.0"),
         (["--host", "example.com"], "or use a loopback address"),
@@ -37,17 +37,17 @@ from tests.support.systems import DATA_HOME, posix_files
     ],
 )
 def test_wrong_argument_prints_one_line_and_exits_with_2(
-    arguments: list[str], says: str, capsys: pytest.CaptureFixture[str]
+    arguments: list[str], message: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(arguments) == 2
     result = capsys.readouterr().err
-    assert says in result
+    assert message in result
     assert result.count("\n") == 1
 
 
 def test_port_in_use_prints_one_line_and_exits_with_1(capsys: pytest.CaptureFixture[str]) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        port = taken.getsockname()[1]
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
         assert main(["--port", str(port)]) == 1
     result = capsys.readouterr().err
     assert f"port {port} on 127.0.0.1 is in use" in result
@@ -67,8 +67,8 @@ def test_new_files_are_private_whatever_the_umask_was(arguments: list[str]) -> N
 @pytest.mark.parametrize("arguments", [["--help"], ["user", "list"]])
 def test_help_and_accounts_do_not_load_the_service(arguments: list[str], tmp_path: Path) -> None:
     command = [sys.executable, "-X", "importtime", "-m", "helios_desktop.service", *arguments]
-    done = subprocess.run(command, capture_output=True, text=True, env=os.environ | {DATA_HOME: str(tmp_path)})
-    modules = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
+    process = subprocess.run(command, capture_output=True, text=True, env=os.environ | {DATA_HOME: str(tmp_path)})
+    modules = {line.rpartition("|")[2].strip() for line in process.stderr.splitlines()}
     assert "click" in modules
     assert not modules & {"aiohttp", "numpy", "helios_desktop.service.service"}
 
@@ -86,7 +86,7 @@ def test_version_is_that_of_the_distribution(capsys: pytest.CaptureFixture[str])
 
 
 @pytest.mark.parametrize(
-    ("arguments", "says"),
+    ("arguments", "message"),
     [
         (["--cacert", "ca.pem"], "--ca-file is for a real cluster"),
         (["--cluster", "etcd://cp1", "--endpoints", "one:2379"], "either --cluster or --endpoints"),
@@ -94,11 +94,15 @@ def test_version_is_that_of_the_distribution(capsys: pytest.CaptureFixture[str])
     ],
 )
 def test_connection_options_are_checked_at_the_start(
-    arguments: list[str], says: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    arguments: list[str],
+    message: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
 ) -> None:
     accounts = tmp_path / "accounts.sqlite"
     with closing(AccountDatabase(accounts)) as database:
         database.add("ada", "hash", AccountRole.ADMIN)
     monkeypatch.setenv("HELIOS_GATEWAY_ACCOUNTS_FILE", str(accounts))
     assert main(arguments)
-    assert says in capsys.readouterr().err
+    assert message in capsys.readouterr().err

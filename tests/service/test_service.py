@@ -42,9 +42,9 @@ async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None
     async with running() as item:
         sockets = [await item.open() for _ in range(3)]
         os.kill(os.getpid(), signal.SIGTERM)
-        for opened in sockets:
-            assert await close_of(opened) == (1001, "the server is stopping")
-            await opened.close()
+        for websocket in sockets:
+            assert await close_of(websocket) == (1001, "the server is stopping")
+            await websocket.close()
         assert await asyncio.wait_for(item.ending, 60) is True
 
 
@@ -52,10 +52,10 @@ async def test_shutdown_disconnects_clients_after_the_drain_timeout() -> None:
     config = Config(server=ServerSettings(drain_s=0.1))
     async with running(config) as item:
         # It never reads, so it never answers the close frame.
-        opened = await item.open()
+        websocket = await item.open()
         item.service.stop()
         assert await asyncio.wait_for(item.ending, 60) is True
-        assert not opened.closed
+        assert not websocket.closed
 
 
 async def test_shutdown_without_clients_is_immediate() -> None:
@@ -68,11 +68,11 @@ async def test_shutdown_without_clients_is_immediate() -> None:
 @posix_processes
 async def test_second_signal_stops_immediately() -> None:
     async with running(Config(server=ServerSettings(drain_s=3600))) as item:
-        opened = await item.open()
+        websocket = await item.open()
         os.kill(os.getpid(), signal.SIGINT)
         await until(lambda: item.gateway.health.is_draining)
         assert not item.ending.done()
-        assert not opened.closed
+        assert not websocket.closed
         os.kill(os.getpid(), signal.SIGINT)
         assert await asyncio.wait_for(item.ending, 60) is True
 
@@ -92,7 +92,7 @@ async def test_failed_task_stops_the_service_with_an_error() -> None:
 @posix_processes
 async def test_sighup_reloads_access_rules_and_keeps_sockets_open(caplog: pytest.LogCaptureFixture) -> None:
     async with running() as item:
-        opened = await item.open()
+        websocket = await item.open()
         page = {"Origin": "https://page.example"}
         async with item.http.get(f"{item.url}/admin/cluster/status", headers=page) as answer:
             assert answer.status == 403
@@ -105,26 +105,26 @@ async def test_sighup_reloads_access_rules_and_keeps_sockets_open(caplog: pytest
         async with item.http.get(f"{item.url}/admin/cluster/status", headers=page) as answer:
             assert answer.status == 401
         await (await item.open(READONLY)).close()
-        assert await ping(opened) == "pong"
-        await opened.close()
+        assert await ping(websocket) == "pong"
+        await websocket.close()
     assert "restart helios-gateway" not in caplog.text
 
 
-async def test_reload_that_revokes_read_access_closes_sockets_except_of_admins() -> None:
+async def test_revoking_read_access_closes_non_admin_sockets() -> None:
     access = msgspec.structs.replace(Config().access, readonly_may_watch=True)
     async with running() as item:
         item.result.append(Config(access=access))
         item.service.reload()
         watching = await item.open(READONLY)
-        opened = await item.open()
+        websocket = await item.open()
         item.service.reload()
         assert await ping(watching) == "pong"
         item.result.append(Config())
         item.service.reload()
         assert (await close_of(watching))[0] == 4403
-        assert await ping(opened) == "pong"
+        assert await ping(websocket) == "pong"
         await watching.close()
-        await opened.close()
+        await websocket.close()
 
 
 async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFixture) -> None:
@@ -136,26 +136,26 @@ async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFi
         item.service.reload()
         assert logging.getLogger().level == logging.WARNING
         item.service.reload()
-    named = [record.message for record in caplog.records if "restart helios-gateway" in record.message]
+    warnings = [record.message for record in caplog.records if "restart helios-gateway" in record.message]
     # The first time only errors were to be logged.
-    assert named == ["restart helios-gateway to apply changes to server.port, server.node"] * 2
+    assert warnings == ["restart helios-gateway to apply changes to server.port, server.node"] * 2
 
 
 async def test_invalid_configuration_is_logged_and_changes_nothing(caplog: pytest.LogCaptureFixture) -> None:
     async with running() as item:
-        opened = await item.open()
+        websocket = await item.open()
         rules = item.gateway.access.rules
         item.result.append(ConfigError("gateway.toml, line 2: server.prot is unknown"))
         item.service.reload()
         assert item.gateway.access.rules is rules
-        assert await ping(opened) == "pong"
-        await opened.close()
+        assert await ping(websocket) == "pong"
+        await websocket.close()
     assert "previous configuration stays in use: gateway.toml, line 2: server.prot is unknown" in caplog.text
 
 
 def test_reload_applies_all_reloadable_keys() -> None:
     """What `is_reloadable` promises must be read somewhere after a reload: a new promise has to be added here."""
-    promised = {
+    reloadable_keys = {
         ("server", "allowed_origins"),
         ("server", "allowed_hosts"),
         ("server", "drain_s"),
@@ -166,7 +166,7 @@ def test_reload_applies_all_reloadable_keys() -> None:
         ("log", "level"),
         ("log", "format"),
     }
-    assert promised == {path for path, setting in settings_of(Config).items() if setting.is_reloadable}
+    assert reloadable_keys == {path for path, setting in settings_of(Config).items() if setting.is_reloadable}
     assert changed_keys(Config(), Config()) == []
 
 

@@ -1,4 +1,4 @@
-"""What differs between systems. Most of it can be checked for Windows on any system."""
+"""Platform compatibility helpers. Most Windows behaviour can be tested on any platform."""
 
 import errno
 import os
@@ -51,7 +51,7 @@ def test_windows_lookup_ignores_cwd(program: str) -> None:
         compat.find_windows_program(program)
 
 
-def test_hostile_word_stays_one_text_in_powershell(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_powershell_quotes_malicious_argument(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(compat, "IS_WINDOWS", True)
     assert compat.join_command(["tail", r"C:\a.helios", "a';b’$(c)", ""]) == r"tail C:\a.helios 'a'';b’’$(c)' ''"
 
@@ -63,8 +63,8 @@ def test_sqlite_uri_of_a_network_drive_has_no_host() -> None:
 
 def test_refused_connection_has_the_same_text_on_all_systems() -> None:
     error = ConnectionRefusedError(errno.EINVAL, "The remote computer refused the network connection", None, 1225)
-    for refused in (error, ConnectionRefusedError(errno.ECONNREFUSED, "Connect call failed ('::1', 1)")):
-        assert compat.system_reason(refused) == "Connection refused"
+    for refusal in (error, ConnectionRefusedError(errno.ECONNREFUSED, "Connect call failed ('::1', 1)")):
+        assert compat.system_reason(refusal) == "Connection refused"
 
 
 def test_clock_has_steps_below_a_millisecond() -> None:
@@ -77,6 +77,8 @@ def test_pipes_get_utf_8_and_plain_line_ends() -> None:
         "import sys; from helios_desktop.core.system.terminal import prepare_streams; prepare_streams(); "
         "print(chr(0x2192)); print(chr(0x201C), file=sys.stderr)"
     )
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, env=os.environ | {"LC_ALL": "C.UTF-8"})
-    assert done.stdout.decode() == "→\n"
-    assert done.stderr.decode() == "“\n"
+    process = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, env=os.environ | {"LC_ALL": "C.UTF-8"}
+    )
+    assert process.stdout.decode() == "→\n"
+    assert process.stderr.decode() == "“\n"

@@ -1,4 +1,4 @@
-"""As root, the program does not trust what another user can change."""
+"""When running as root, files that another user can modify are not trusted."""
 
 import os
 import sqlite3
@@ -81,7 +81,7 @@ def test_folder_of_another_user_is_ignored(
 
 
 @as_root
-def test_own_home_is_used_until_another_user_has_a_folder_in_it(tmp_path: Path, environment: dict[str, str]) -> None:
+def test_home_is_used_unless_it_has_foreign_folder(tmp_path: Path, environment: dict[str, str]) -> None:
     environment["TMPDIR"] = "/tmp"  # noqa: S108 - everyone can write there, but it is sticky
     before = dict(environment)
     use_own_folders("program")
@@ -97,8 +97,8 @@ def test_own_home_is_used_until_another_user_has_a_folder_in_it(tmp_path: Path, 
 @pytest.mark.parametrize("module", ["helios_desktop", "helios_desktop.service"])
 def test_both_programs_ignore_the_folders_of_another_user(tmp_path: Path, home: Path, module: str) -> None:
     variables = {"HOME": str(tmp_path), "XDG_STATE_HOME": str(home)}
-    done = subprocess.run([sys.executable, "-m", module, "--help"], env=variables, capture_output=True, check=True)
-    assert b"are ignored: XDG_STATE_HOME" in done.stderr
+    process = subprocess.run([sys.executable, "-m", module, "--help"], env=variables, capture_output=True, check=True)
+    assert b"are ignored: XDG_STATE_HOME" in process.stderr
 
 
 @as_root
@@ -113,7 +113,7 @@ def test_permissions_of_the_folder_count(victim: Path, mode: int, group: int, is
 
 
 @as_root
-async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) -> None:
+async def test_files_of_another_user_are_not_trusted(tmp_path: Path, home: Path) -> None:
     file = home / "file"
     file.touch(0o700)
     (tmp_path / "link").symlink_to(file)
@@ -129,7 +129,7 @@ async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) 
 
 @as_root
 @pytest.mark.parametrize(
-    ("write", "planted"),
+    ("write", "link_name"),
     [
         (export, "out"),
         (lambda path: write_atomically(path, b"new"), "out"),
@@ -140,16 +140,16 @@ async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) 
     ],
 )
 def test_link_of_another_user_is_not_followed(
-    home: Path, victim: Path, write: Callable[[Path], object], planted: str
+    home: Path, victim: Path, write: Callable[[Path], object], link_name: str
 ) -> None:
-    plant(home / planted, victim)
+    plant(home / link_name, victim)
     with pytest.raises((UntrustedError, AccountFileError), match="another user"):
         write(home / "out")
     assert victim.read_bytes() == b""
 
 
 @as_root
-def test_link_to_a_folder_and_a_link_that_could_be_renamed_are_refused(tmp_path: Path, home: Path) -> None:
+def test_folder_link_and_renamable_link_are_refused(tmp_path: Path, home: Path) -> None:
     plant(tmp_path / "planted", tmp_path)
     (home / "roots").symlink_to(tmp_path)
     for folder in (tmp_path / "planted", home / "roots"):
@@ -158,11 +158,11 @@ def test_link_to_a_folder_and_a_link_that_could_be_renamed_are_refused(tmp_path:
 
 
 @as_root
-def test_link_that_appears_before_sqlite_opens_the_file_is_noticed(home: Path, victim: Path) -> None:
-    resolved = resolve_output(home / "out")
-    plant(resolved, victim)
-    with closing(sqlite3.connect(resolved)) as connection, pytest.raises(UntrustedError):
-        check_opened(connection, resolved)
+def test_link_race_before_sqlite_open_is_detected(home: Path, victim: Path) -> None:
+    resolved_path = resolve_output(home / "out")
+    plant(resolved_path, victim)
+    with closing(sqlite3.connect(resolved_path)) as connection, pytest.raises(UntrustedError):
+        check_opened(connection, resolved_path)
 
 
 @as_root
@@ -175,7 +175,7 @@ def test_planted_file_does_not_make_an_export_readable(home: Path) -> None:
 
 
 @as_root
-def test_accounts_of_the_service_cannot_change_permissions_through_a_link(home: Path, victim: Path) -> None:
+def test_accounts_cannot_chmod_through_link(home: Path, victim: Path) -> None:
     with closing(AccountDatabase(home / "accounts")) as accounts:
         accounts.add("ada", "hash", AccountRole("admin"))
         plant(home / "other-shm", victim)
@@ -201,9 +201,7 @@ def test_nothing_is_refused_to_other_users(home: Path, victim: Path, monkeypatch
 
 
 @as_root
-def test_password_file_is_not_read_through_a_link_of_another_user(
-    home: Path, victim: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_password_file_refuses_foreign_link(home: Path, victim: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     victim.write_text("only for root")
     (home / "own").write_text("secret")
     assert _secret_in(given_away(home / "own")) == "secret"

@@ -1,4 +1,4 @@
-"""A background task that fails is reported and started again, or its owner fails."""
+"""A failed background task is either logged and restarted, or its error propagates to its owner."""
 
 import asyncio
 
@@ -56,7 +56,7 @@ async def test_task_starts_again_with_backoff(monkeypatch: pytest.MonkeyPatch) -
     assert pauses_s == [0.001, 0.002, 0.004]
 
 
-async def test_task_that_fails_while_it_is_cancelled_does_not_start_again() -> None:
+async def test_failure_during_cancellation_does_not_restart() -> None:
     has_started = asyncio.Event()
 
     async def run() -> None:

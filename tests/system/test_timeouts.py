@@ -1,4 +1,4 @@
-"""A process that is late does not blame a server for that."""
+"""Timeouts are extended by event loop lag, so that local delays are not blamed on the server."""
 
 import asyncio
 from contextlib import suppress
@@ -16,7 +16,7 @@ class _SetLoop(asyncio.SelectorEventLoop):
 
 
 @pytest.mark.parametrize(("turn_s", "expected_s"), [(0.01, 3), (0.4, 30)], ids=["on time", "late"])
-def test_timeout_takes_longer_while_the_loop_is_late(turn_s: float, expected_s: float) -> None:
+def test_loop_lag_extends_timeout(turn_s: float, expected_s: float) -> None:
     loop = _SetLoop()
 
     async def wait() -> None:

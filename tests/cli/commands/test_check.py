@@ -101,8 +101,8 @@ async def test_check_prints_aligned_steps_with_hints_below(run: Run) -> None:
 @pytest.mark.parametrize("as_json", [False, True])
 async def test_only_json_lists_steps_after_failure(run: Run, *, as_json: bool) -> None:
     out = OutputStream()
-    skipped = CheckResult(ONE, CheckStep.STATUS, Outcome.SKIPPED, 0.0, "Skipped.")
-    results = [failing(CheckStep.ADDRESS, Cause.UNREACHABLE), skipped]
+    skipped_result = CheckResult(ONE, CheckStep.STATUS, Outcome.SKIPPED, 0.0, "Skipped.")
+    results = [failing(CheckStep.ADDRESS, Cause.UNREACHABLE), skipped_result]
 
     await run(ScriptedCheck({ONE: results, TWO: results}), [ONE, TWO], out, OutputStream(), as_json=as_json)
 
@@ -151,7 +151,7 @@ async def test_check_json_has_an_object_per_step(run: Run, encoding: str) -> Non
     ]
 
 
-async def test_all_gateways_are_checked_and_first_failure_sets_exit_code(run: Run) -> None:
+async def test_checks_all_gateways_and_exits_with_first_failure(run: Run) -> None:
     out = OutputStream()
     script = ScriptedCheck(
         {

@@ -31,7 +31,7 @@ def test_doctor_prints_a_line_per_step_and_hints_below(settings: SettingsFile, t
     assert lines[-1].strip().startswith("See Settings…")
 
 
-def test_failed_step_sets_exit_code_and_json_has_an_object_per_step(settings: SettingsFile, tmp_path: Path) -> None:
+def test_failed_step_exit_code_and_json(settings: SettingsFile, tmp_path: Path) -> None:
     out = io.StringIO()
     saved_clusters = SavedClusters(tmp_path)
     saved_clusters.path.write_text("[")
@@ -49,7 +49,7 @@ def test_failed_step_sets_exit_code_and_json_has_an_object_per_step(settings: Se
 
 
 @pytest.mark.slow
-async def test_test_alert_prints_a_line_per_target_and_sets_the_exit_code(settings: SettingsFile) -> None:
+async def test_test_alert_output_and_exit_code(settings: SettingsFile) -> None:
     def command(code: str) -> str:
         return shlex.join([sys.executable, "-c", code])
 
@@ -66,7 +66,7 @@ async def test_test_alert_prints_a_line_per_target_and_sets_the_exit_code(settin
     assert record["outcome"] == "failed"
 
 
-async def test_test_alert_without_a_target_names_the_mistakes_in_the_settings(settings: SettingsFile) -> None:
+async def test_test_alert_without_target_lists_settings_errors(settings: SettingsFile) -> None:
     settings.path.write_text('[alerts]\nwebhook = "chat.example.com"')
     with pytest.raises(CommandError, match=r"No alert webhook .* Line 2: “webhook” must be") as error:
         await send_test_alert(settings, as_json=False, out=io.StringIO())

@@ -1,4 +1,4 @@
-"""Which part of its recording `helios-desktop fetch` requests from a gateway."""
+"""The time range that `helios-desktop fetch` requests from a gateway."""
 
 from datetime import UTC, datetime
 
@@ -22,11 +22,11 @@ from tests.support.command_line import parse
         (["--since", "21:00", "--until", "23:00"], "2026-12-23T21:00", "2026-12-23T23:00"),
     ],
 )
-def test_times_without_a_date_are_the_last_ones(times: list[str], since: str, until: str) -> None:
+def test_time_without_date_is_most_recent(times: list[str], since: str, until: str) -> None:
     values = parse(["fetch", "http://localhost", "--out", "night.helios", *times]).params
     options = FetchOptions(values["path"], TimeRange(values["since"], values["until"]), UTC)
     now_ns = int(datetime(2026, 12, 24, 12, 8, tzinfo=UTC).timestamp()) * NS
-    found = [
+    bounds = [
         datetime.fromtimestamp(at_ns / NS, UTC).strftime("%Y-%m-%dT%H:%M") for at_ns in find_range(options, now_ns)
     ]
-    assert found == [since, until]
+    assert bounds == [since, until]

@@ -26,14 +26,14 @@ from tests.support.scripted_monitor import monitor_of
 pytestmark = pytest.mark.slow
 
 
-def run(driver: ReducerDriver, seconds: int, *stopped: str) -> None:
+def run(driver: ReducerDriver, seconds: int, *stopped_nodes: str) -> None:
     """Let time pass. The leader reports every 5 s when each member last responded."""
-    for node in stopped:
+    for node in stopped_nodes:
         driver.frame(node, "error", STOPPED)
     for second in range(1, seconds + 1):
         driver.wait(1)
         if second % 5 == 0:
-            driver.beat_with_contacts(but=stopped)
+            driver.beat_with_contacts(but=stopped_nodes)
 
 
 @pytest.fixture
@@ -120,17 +120,15 @@ async def test_time_range_has_the_incidents_that_overlap_it(observations: list[O
     assert "node3" in line
 
 
-async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
-    observations: list[Observation], tmp_path: Path
-) -> None:
-    whole = tmp_path / "a.helios"
+async def test_trimmed_recording_includes_ongoing_incidents(observations: list[Observation], tmp_path: Path) -> None:
+    full_path = tmp_path / "a.helios"
     part = tmp_path / "part.helios"
-    write_journal(whole, observations)
-    save(whole, part, 0, since_ns=observations[-1].received_ns - 5 * NS)
-    assert await show(part) == await show(whole, bounds=TimeRange(since=BeforeEnd(5 * NS)))
+    write_journal(full_path, observations)
+    save(full_path, part, 0, since_ns=observations[-1].received_ns - 5 * NS)
+    assert await show(part) == await show(full_path, bounds=TimeRange(since=BeforeEnd(5 * NS)))
 
 
-async def test_incident_whose_trouble_was_over_ends_with_the_recording(tmp_path: Path) -> None:
+async def test_recovered_incident_ends_with_recording(tmp_path: Path) -> None:
     driver = three_live()
     run(driver, 20)
     run(driver, 20, "node2")
@@ -182,7 +180,7 @@ async def test_incident_lasts_at_most_until_the_recording_stopped(
     assert [15 <= json.loads(line)["duration_s"] <= 30 for line in await show(path, as_json=True)] == [True, True]
 
 
-async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
+async def test_live_prints_incident_start_and_end(
     observations: list[Observation],
 ) -> None:
     out = io.StringIO()
@@ -193,10 +191,10 @@ async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(
     signal.raise_signal(signal.SIGINT)
     await running
 
-    begun, over, second = out.getvalue().splitlines()
-    assert "node2 is down" in begun
-    assert "node2 was " in over
+    start_line, end_line, second = out.getvalue().splitlines()
+    assert "node2 is down" in start_line
+    assert "node2 was " in end_line
     assert "node3 is down" in second
-    assert begun[:23] < over[:23] < second[:23]
+    assert start_line[:23] < end_line[:23] < second[:23]
     assert "watching for incidents until Ctrl-C" in err.getvalue()
     assert "messages" not in err.getvalue()

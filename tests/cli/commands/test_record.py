@@ -64,8 +64,8 @@ async def test_signal_stops_recording_cleanly(tmp_path: Path, err: io.StringIO, 
 
 async def test_a_refused_login_closes_the_recording(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "a.helios"
-    refused = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS)
-    cluster = cluster_of(phase(Phase.LIVE), STATUS, refused)
+    rejection = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS)
+    cluster = cluster_of(phase(Phase.LIVE), STATUS, rejection)
     assert await run(cluster, path, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
@@ -118,16 +118,16 @@ async def test_existing_file_stays_if_connection_fails(tmp_path: Path, err: io.S
 
 
 @pytest.mark.parametrize(
-    ("place", "words"),
+    ("place", "message"),
     [
         ("absent/a.helios", "folder does not exist"),
         (".", "is a folder"),
         pytest.param("x" * 256, "too long", marks=posix_files),
     ],
 )
-async def test_unwritable_path_is_an_error(tmp_path: Path, err: io.StringIO, place: str, words: str) -> None:
+async def test_unwritable_path_is_an_error(tmp_path: Path, err: io.StringIO, place: str, message: str) -> None:
     cluster = cluster_of(phase(Phase.LIVE))
-    with pytest.raises(CommandError, match=words):
+    with pytest.raises(CommandError, match=message):
         await run(cluster, tmp_path / place, err)
     assert not hasattr(cluster, "monitor")
 
@@ -200,16 +200,16 @@ async def failure_of(cluster: LiveCluster, path: Path, err: io.StringIO, spoil: 
         close_recording = monitor.close_recording
 
         async def close_and_spoil() -> int:
-            lost = await close_recording()
+            lost_count = await close_recording()
             spoil()
-            return lost
+            return lost_count
 
         monitor.close_recording = close_and_spoil  # type: ignore[method-assign]
         return monitor
 
-    spoiled = LiveCluster(cluster.config, cluster.now_ns, make_spoiled)
+    faulty_cluster = LiveCluster(cluster.config, cluster.now_ns, make_spoiled)
     with pytest.raises(CommandError) as caught:
-        await run(spoiled, path, err, overwrites=True)
+        await run(faulty_cluster, path, err, overwrites=True)
     assert caught.value.code == ExitCode.FAILURE
     return caught.value
 

@@ -50,16 +50,16 @@ async def test_tail_prints_one_line_per_event(out: OutputStream, err: OutputStre
 
 
 @pytest.mark.slow
-async def test_summary_names_the_last_leader_if_the_connection_is_lost(out: OutputStream, err: OutputStream) -> None:
+async def test_summary_names_last_leader_after_disconnect(out: OutputStream, err: OutputStream) -> None:
     later = [tick(START_NS + second * NS) for second in range(1, 40)]
-    lost = replace(phase(Phase.BACKOFF, Cause.SERVER_CLOSED), received_ns=START_NS + NS)
-    await run(monitor_of(phase(Phase.LIVE), STATUS, lost, *later), out, err)
+    disconnect = replace(phase(Phase.BACKOFF, Cause.SERVER_CLOSED), received_ns=START_NS + NS)
+    await run(monitor_of(phase(Phase.LIVE), STATUS, disconnect, *later), out, err)
     assert "node1 was leader in term 5" in err.getvalue()
     assert "is leader" not in err.getvalue()
 
 
 @pytest.mark.parametrize("ended_s", [-60, 1])
-def test_summary_leaves_out_an_outage_that_ended_before_the_command(ended_s: int) -> None:
+def test_summary_omits_earlier_outage(ended_s: int) -> None:
     monitor = monitor_of()
     began_ns = START_NS - 90 * NS
     outage = Outage(TimeBounds(began_ns, began_ns), START_NS + ended_s * NS, START_NS + ended_s * NS)
@@ -131,10 +131,10 @@ async def test_tail_filters_by_severity_and_hides_periodic_messages(out: OutputS
         EventFilter(severities=frozenset({Severity.WARNING, Severity.CRITICAL})),
         EventFilter(hidden_types=PERIODIC_TYPES),
     ):
-        shown = OutputStream()
-        await run(monitor_of(phase(Phase.LIVE), STATUS, PONG, "nonsense"), shown, err, events=events)
-        assert "  malformed  " in shown.getvalue()
-        assert "  status  " not in shown.getvalue()
+        output = OutputStream()
+        await run(monitor_of(phase(Phase.LIVE), STATUS, PONG, "nonsense"), output, err, events=events)
+        assert "  malformed  " in output.getvalue()
+        assert "  status  " not in output.getvalue()
 
 
 @pytest.mark.slow
@@ -144,7 +144,7 @@ async def test_unknown_event_type_gets_a_suggestion(out: OutputStream, err: Outp
 
 
 @pytest.mark.parametrize(
-    ("entered", "cause", "code"),
+    ("new_phase", "cause", "code"),
     [
         (Phase.BACKOFF, Cause.REFUSED, ExitCode.CANNOT_CONNECT),
         (Phase.REJECTED, Cause.BAD_CREDENTIALS, ExitCode.CREDENTIALS_REFUSED),
@@ -152,9 +152,9 @@ async def test_unknown_event_type_gets_a_suggestion(out: OutputStream, err: Outp
     ],
 )
 async def test_tail_exits_if_the_first_connection_fails(
-    out: OutputStream, err: OutputStream, entered: Phase, cause: Cause, code: ExitCode
+    out: OutputStream, err: OutputStream, new_phase: Phase, cause: Cause, code: ExitCode
 ) -> None:
-    assert await run(monitor_of(phase(entered, cause, "the reason")), out, err, for_s=None) == code
+    assert await run(monitor_of(phase(new_phase, cause, "the reason")), out, err, for_s=None) == code
     (sentence,) = err.getvalue().splitlines()
     assert sentence.startswith("helios-desktop: gw:8080: ")
     assert "the reason" in sentence
@@ -162,15 +162,15 @@ async def test_tail_exits_if_the_first_connection_fails(
 
 @pytest.mark.slow
 async def test_tail_continues_if_only_one_gateway_fails(out: OutputStream, err: OutputStream) -> None:
-    refused = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
-    monitor = monitor_of(refused, phase(Phase.LIVE), STATUS, gateways="gw:8080,other:1")
+    rejection = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
+    monitor = monitor_of(rejection, phase(Phase.LIVE), STATUS, gateways="gw:8080,other:1")
     assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert "connection_rejected" in out.getvalue()
 
 
 async def test_tail_reports_each_failed_gateway_on_a_line(out: OutputStream, err: OutputStream) -> None:
-    refused = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
-    monitor = monitor_of(phase(Phase.BACKOFF, Cause.REFUSED), refused, gateways="gw:8080,other:1")
+    rejection = phase(Phase.REJECTED, Cause.NOT_ADMIN, observer="other:1")
+    monitor = monitor_of(phase(Phase.BACKOFF, Cause.REFUSED), rejection, gateways="gw:8080,other:1")
     assert await run(monitor, out, err, for_s=None) == ExitCode.NOT_ADMIN
     assert [line.partition(": ")[0].strip() for line in err.getvalue().splitlines()] == [
         "helios-desktop",
@@ -180,9 +180,9 @@ async def test_tail_reports_each_failed_gateway_on_a_line(out: OutputStream, err
 
 
 async def test_tail_without_status_has_its_own_exit_code(out: OutputStream, err: OutputStream) -> None:
-    opened = phase(Phase.SYNCING)
-    later = tick(opened.received_ns + round(FIRST_STATUS_TIMEOUT_S * 1e9))
-    assert await run(monitor_of(opened, PONG, later), out, err, for_s=None) == ExitCode.NO_STATUS
+    sync_change = phase(Phase.SYNCING)
+    later = tick(sync_change.received_ns + round(FIRST_STATUS_TIMEOUT_S * 1e9))
+    assert await run(monitor_of(sync_change, PONG, later), out, err, for_s=None) == ExitCode.NO_STATUS
     assert "no valid status received" in err.getvalue()
 
 
@@ -199,9 +199,9 @@ async def test_tail_without_status_subscription_needs_no_status(out: OutputStrea
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS])
 async def test_rejection_is_reported_once_and_retried(out: OutputStream, err: OutputStream, cause: Cause) -> None:
-    lost = phase(Phase.BACKOFF, Cause.SERVER_CLOSED)
-    refused = phase(Phase.BACKOFF, cause)
-    monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, phase(Phase.CONNECTING), refused)
+    disconnect = phase(Phase.BACKOFF, Cause.SERVER_CLOSED)
+    rejection = phase(Phase.BACKOFF, cause)
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, disconnect, rejection, phase(Phase.CONNECTING), rejection)
     assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert "connection_lost" in out.getvalue()
     assert err.getvalue().count(f"gw:8080: {explain(cause, '').summary[:-1]}") == 1
@@ -221,12 +221,12 @@ async def test_refused_login_stops_tail(out: OutputStream, err: OutputStream) ->
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_refused_first", [True, False])
-async def test_refused_password_at_one_gateway_does_not_stop_the_others(
+async def test_one_refused_password_keeps_other_gateways(
     out: OutputStream, err: OutputStream, is_refused_first: bool
 ) -> None:
-    refused = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS, observer="other:1")
+    rejection = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS, observer="other:1")
     live: list[Observation | str] = [phase(Phase.LIVE), STATUS]
-    script = [refused, *live] if is_refused_first else [*live, refused]
+    script = [rejection, *live] if is_refused_first else [*live, rejection]
     monitor = monitor_of(*script, PONG, gateways="gw:8080,other:1")
     assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert f"other:1: {WRONG_PASSWORD}" in err.getvalue()
@@ -235,8 +235,8 @@ async def test_refused_password_at_one_gateway_does_not_stop_the_others(
 
 @pytest.mark.slow
 async def test_refused_rest_request_is_an_event(out: OutputStream, err: OutputStream) -> None:
-    refused = phase(Phase.LIVE, Cause.REST_REFUSED, "latency, uptime")
-    assert await run(monitor_of(phase(Phase.LIVE), STATUS, refused), out, err) == ExitCode.SUCCESS
+    rejection = phase(Phase.LIVE, Cause.REST_REFUSED, "latency, uptime")
+    assert await run(monitor_of(phase(Phase.LIVE), STATUS, rejection), out, err) == ExitCode.SUCCESS
     [line] = [line for line in out.getvalue().splitlines() if "connection_rejected" in line]
     assert line.endswith("live: rest refused (latency, uptime)")
 

@@ -16,7 +16,7 @@ def test_retention_settings_are_applied() -> None:
     assert retention_limits(settings, is_valid=True) == RetentionLimits(30 * 86_400, GIB // 2, 4 * GIB)
 
 
-def test_nothing_is_deleted_for_age_or_size_if_the_settings_are_invalid() -> None:
+def test_invalid_settings_disable_age_and_size_limits() -> None:
     limits = retention_limits(RecordingSettings(free_gb=4), is_valid=False)
     assert limits.age_s == math.inf
     assert limits.free_bytes == 4 * GIB

@@ -1,4 +1,4 @@
-"""The choice decides what an address means, and an address that is clear selects its choice."""
+"""Detection of the connection type from an address, and address parsing for each type."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from helios_desktop.etcd.connection_types import ETCD
 
 
 @pytest.mark.parametrize(
-    ("text", "chosen", "expected"),
+    ("text", "selection", "expected"),
     [
         ("ssh://cp1", GATEWAY, ETCD),
         ("https://one:2379,https://two:2379", GATEWAY, ETCD),
@@ -18,12 +18,12 @@ from helios_desktop.etcd.connection_types import ETCD
         ("https://me:pw@one", GATEWAY, GATEWAY),
     ],
 )
-def test_an_address_selects_its_choice(text: str, chosen: ConnectionType, expected: ConnectionType) -> None:
-    assert guess_choice(text, chosen) is expected
+def test_address_selects_connection_type(text: str, selection: ConnectionType, expected: ConnectionType) -> None:
+    assert guess_choice(text, selection) is expected
 
 
 @pytest.mark.parametrize(
-    ("choice", "text", "saved"),
+    ("choice", "text", "addresses"),
     [
         (GATEWAY, "helios://one:8443", ("one:8443",)),
         (GATEWAY, "https://one:2379 localhost:2379", ("wss://one:2379", "ws://localhost:2379")),
@@ -32,8 +32,6 @@ def test_an_address_selects_its_choice(text: str, chosen: ConnectionType, expect
         (ETCD, "ssh://ada@cp1,cp2", ("ssh://ada@cp1", "cp2")),
     ],
 )
-def test_saved_addresses_are_read_back_as_the_same_choice(
-    choice: ConnectionType, text: str, saved: tuple[str, ...]
-) -> None:
-    assert choice.read(text) == saved
-    assert choice_of(parse_addresses("\n".join(saved))) is choice
+def test_connection_type_round_trip(choice: ConnectionType, text: str, addresses: tuple[str, ...]) -> None:
+    assert choice.read(text) == addresses
+    assert choice_of(parse_addresses("\n".join(addresses))) is choice

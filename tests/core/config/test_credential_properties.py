@@ -131,7 +131,9 @@ class CredentialMachine(RuleBasedStateMachine):
             return
         if agrees:
             for secret in secrets_in(config.credentials):
-                self.consent |= {(secret, shown.host, config.tls.skips_verify) for shown in config.unapproved}
+                self.consent |= {
+                    (secret, destination.host, config.tls.skips_verify) for destination in config.unapproved
+                }
             config = config.with_approval(config.unapproved)
             self.configs[process] = config
         self.runner.run(self._store(process).update_scope(self.cluster, config.credentials))

@@ -67,25 +67,25 @@ def user(tmp_path: Path) -> User:
 
 
 async def test_url_with_username_prompts_for_password(user: User) -> None:
-    found = await user.find("localhost:8080", username="ops")
-    assert found.name == "localhost:8080"
-    assert found.address.http_url("") == "http://localhost:8080"
-    assert found.credentials.username == "ops"
-    assert found.credentials.password == "typed"
+    config = await user.find("localhost:8080", username="ops")
+    assert config.name == "localhost:8080"
+    assert config.address.http_url("") == "http://localhost:8080"
+    assert config.credentials.username == "ops"
+    assert config.credentials.password == "typed"
     assert user.questions == ["Password for ops at localhost:8080:"]
 
 
 async def test_saved_cluster_provides_settings_and_password(user: User) -> None:
     user.saved_clusters.save(PROD)
     await user.secrets.set("prod", "password", "kept")
-    found = await user.find("Production")
-    assert found.name == "Production"
-    assert found.environment == "PROD"
-    assert found.topics == frozenset({Topic.STATUS})
-    assert found.address.host_and_port == "raft.example.com:8443"
-    assert found.opaque_token_life_s == 60.0
-    assert found.credentials.username == "ops"
-    assert found.credentials.password == "kept"
+    config = await user.find("Production")
+    assert config.name == "Production"
+    assert config.environment == "PROD"
+    assert config.topics == frozenset({Topic.STATUS})
+    assert config.address.host_and_port == "raft.example.com:8443"
+    assert config.opaque_token_life_s == 60.0
+    assert config.credentials.username == "ops"
+    assert config.credentials.password == "kept"
     assert user.questions == []
 
 
@@ -104,7 +104,7 @@ async def test_precedence_of_password_sources(user: User, tmp_path: Path) -> Non
     assert (await user.find("Production", password_file=file)).credentials.password == "from a file"
 
 
-async def test_password_in_the_environment_is_not_for_an_etcd_cluster_without_a_login(user: User) -> None:
+async def test_env_password_ignored_for_anonymous_etcd(user: User) -> None:
     user.environment["HELIOS_PASSWORD"] = "for another cluster"
     assert (await user.find("etcd://localhost:2379")).credentials == Credentials()
 
@@ -112,21 +112,21 @@ async def test_password_in_the_environment_is_not_for_an_etcd_cluster_without_a_
 async def test_saved_password_is_not_used_for_another_user(user: User) -> None:
     user.saved_clusters.save(PROD)
     await user.secrets.set("prod", "password", "kept")
-    found = await user.find("Production", username="guest")
-    assert found.credentials.username == "guest"
-    assert found.credentials.password == "typed"
+    config = await user.find("Production", username="guest")
+    assert config.credentials.username == "guest"
+    assert config.credentials.password == "typed"
 
 
 @pytest.mark.parametrize("username", ["", "ops"])
 async def test_token_without_password(user: User, tmp_path: Path, username: str) -> None:
     user.environment["HELIOS_TOKEN"] = "t1"
-    found = await user.find("localhost:8080", username=username)
-    assert found.credentials.token == "t1"
-    assert found.credentials.has_login is False
+    config = await user.find("localhost:8080", username=username)
+    assert config.credentials.token == "t1"
+    assert config.credentials.has_login is False
     file = tmp_path / "token"
     file.write_text("t2\n")
-    found = await user.find("localhost:8080", username=username, token_file=file)
-    assert found.credentials.token == "t2"
+    config = await user.find("localhost:8080", username=username, token_file=file)
+    assert config.credentials.token == "t2"
     assert user.questions == []
 
 
@@ -147,11 +147,11 @@ async def test_token_file_without_token_is_refused(user: User, tmp_path: Path) -
     assert "is empty" in str(await user.refusal("localhost:8080", token_file=file))
 
 
-async def test_the_tls_server_name_comes_from_the_option_or_the_saved_cluster(user: User) -> None:
+async def test_tls_server_name_from_option_or_saved_cluster(user: User) -> None:
     user.saved_clusters.save(replace(PROD, tls_server_name="saved.example.com"))
     assert (await user.find("Production")).tls.server_name == "saved.example.com"
-    found = await user.find("Production", tls_server_name="https://GW.example.com:8443/")
-    assert found.tls.server_name == "gw.example.com"
+    config = await user.find("Production", tls_server_name="https://GW.example.com:8443/")
+    assert config.tls.server_name == "gw.example.com"
     assert (await user.find("https://localhost", username="ops", tls_server_name="gw")).tls.server_name == "gw"
     assert "has no effect" in str(await user.refusal("localhost:8443", username="ops", tls_server_name="gw"))
     assert "is not a TLS server name" in str(await user.refusal("Production", tls_server_name="a/b?c"))
@@ -159,14 +159,14 @@ async def test_the_tls_server_name_comes_from_the_option_or_the_saved_cluster(us
 
 async def test_token_and_password_together(user: User) -> None:
     user.environment |= {"HELIOS_TOKEN": "t1", "HELIOS_PASSWORD": "p1"}
-    found = (await user.find("localhost:8080", username="ops")).credentials
-    assert found.username == "ops"
-    assert found.password == "p1"
-    assert found.token == "t1"
+    credentials = (await user.find("localhost:8080", username="ops")).credentials
+    assert credentials.username == "ops"
+    assert credentials.password == "p1"
+    assert credentials.token == "t1"
     assert (await user.find("localhost:8080")).credentials.token == "t1"
 
 
-async def test_anonymous_target_needs_no_password_but_a_username_does(user: User) -> None:
+async def test_only_username_requires_password(user: User) -> None:
     assert (await user.find("localhost:8080")).credentials == Credentials()
     assert (await user.find("localhost:8080", username="ops")).credentials.password == "typed"
 
@@ -197,7 +197,7 @@ async def test_invalid_address_or_secret_in_url_is_refused(user: User, url: str)
 
 
 @pytest.mark.parametrize(("ip", "is_local"), [("127.0.1.1", True), ("::1", True), ("10.0.0.1", False)])
-async def test_whether_a_host_is_local_depends_on_its_ip_address(
+async def test_local_host_is_detected_by_ip(
     user: User, monkeypatch: pytest.MonkeyPatch, ip: str, is_local: bool
 ) -> None:
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_host, **_kind: [(0, 0, 0, "", (ip, 8080))])
@@ -247,25 +247,25 @@ async def test_missing_empty_and_binary_secret_files_are_errors(user: User, tmp_
     binary = tmp_path / "binary"
     empty.write_text("\nhunter2")
     binary.write_bytes(b"\xff\xfe\x00")
-    for path, words in ((tmp_path / "absent", "Cannot read"), (empty, "is empty"), (binary, "is not a text file")):
+    for path, message in ((tmp_path / "absent", "Cannot read"), (empty, "is empty"), (binary, "is not a text file")):
         refusal = await user.refusal("localhost:8080", username="ops", password_file=path)
         assert type(refusal) is ResolveError
-        assert words in str(refusal)
+        assert message in str(refusal)
         assert str(path) in str(refusal)
 
 
 async def test_ca_file_replaces_system_certificates(user: User, tmp_path: Path) -> None:
     authority = tmp_path / "ca.pem"
     trustme.CA().cert_pem.write_to_path(str(authority))
-    found = await user.find("https://localhost:8443", username="ops", ca_file=authority)
-    assert len(found.tls.context().get_ca_certs()) == 1
+    config = await user.find("https://localhost:8443", username="ops", ca_file=authority)
+    assert len(config.tls.context().get_ca_certs()) == 1
     none = tmp_path / "none.pem"
     none.write_text("no certificate")
     assert "no certificates" in str(await user.refusal("https://localhost", username="ops", ca_file=none))
     absent = await user.refusal("https://localhost", username="ops", ca_file=tmp_path / "absent")
     assert type(absent) is ResolveError
-    plain = await user.refusal("http://localhost", username="ops", ca_file=authority)
-    assert isinstance(plain, InvalidSourceError)
+    http_error = await user.refusal("http://localhost", username="ops", ca_file=authority)
+    assert isinstance(http_error, InvalidSourceError)
 
 
 async def test_end_of_input_at_the_prompt_is_a_usage_error(user: User, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -280,11 +280,11 @@ async def test_end_of_input_at_the_prompt_is_a_usage_error(user: User, monkeypat
 
 
 async def test_several_gateways_in_one_source(user: User) -> None:
-    found = await user.find("localhost:8080,localhost:8081,https://b.example.com", username="ops")
-    assert [address.name for address in found.addresses] == ["localhost:8080", "localhost:8081", "b.example.com:443"]
-    assert found.name == "localhost:8080 + 2"
+    config = await user.find("localhost:8080,localhost:8081,https://b.example.com", username="ops")
+    assert [address.name for address in config.addresses] == ["localhost:8080", "localhost:8081", "b.example.com:443"]
+    assert config.name == "localhost:8080 + 2"
     assert user.questions == ["Password for ops at localhost:8080 + 2:"]
-    assert found.saved_id == ""
+    assert config.saved_id == ""
 
 
 async def test_saved_cluster_with_several_gateways_and_login_path(user: User) -> None:
@@ -292,21 +292,21 @@ async def test_saved_cluster_with_several_gateways_and_login_path(user: User) ->
     user.saved_clusters.save(
         SavedCluster(id="prod", name="Production", addresses=hosts, username="ops", login_path="/api/auth/login")
     )
-    found = await user.find("Production")
-    assert [address.name for address in found.addresses] == ["a.example.com:443", "b.example.com:8443"]
-    assert found.name == "Production"
-    assert found.saved_id == "prod"
-    assert found.login_path == "/api/auth/login"
+    config = await user.find("Production")
+    assert [address.name for address in config.addresses] == ["a.example.com:443", "b.example.com:8443"]
+    assert config.name == "Production"
+    assert config.saved_id == "prod"
+    assert config.login_path == "/api/auth/login"
 
 
 async def test_error_names_the_invalid_gateway(user: User) -> None:
     twice = await user.refusal("localhost:1,localhost:1", username="ops")
     assert isinstance(twice, InvalidSourceError)
     assert "Address 2" in str(twice)
-    plain = await user.refusal("https://a.example.com,http://b.example.com:80", username="ops")
-    assert isinstance(plain, InvalidSourceError)
-    assert "b.example.com:80" in str(plain)
-    assert "a.example.com" not in str(plain)
+    http_error = await user.refusal("https://a.example.com,http://b.example.com:80", username="ops")
+    assert isinstance(http_error, InvalidSourceError)
+    assert "b.example.com:80" in str(http_error)
+    assert "a.example.com" not in str(http_error)
     user.saved_clusters.save(SavedCluster(id="lab", name="Lab", addresses=("localhost:1", "ftp://b"), username="ops"))
     assert "Address 2: " in str(await user.refusal("Lab"))
 
@@ -314,26 +314,26 @@ async def test_error_names_the_invalid_gateway(user: User) -> None:
 async def test_ca_file_needs_an_encrypted_gateway(user: User, tmp_path: Path) -> None:
     authority = tmp_path / "ca.pem"
     trustme.CA().cert_pem.write_to_path(str(authority))
-    found = await user.find("localhost:1,https://localhost:2", username="ops", ca_file=authority)
-    assert found.tls.ca_file == str(authority)
-    plain = await user.refusal("localhost:1,localhost:2", username="ops", ca_file=authority)
-    assert "http://localhost:1, http://localhost:2" in str(plain)
+    config = await user.find("localhost:1,https://localhost:2", username="ops", ca_file=authority)
+    assert config.tls.ca_file == str(authority)
+    http_error = await user.refusal("localhost:1,localhost:2", username="ops", ca_file=authority)
+    assert "http://localhost:1, http://localhost:2" in str(http_error)
 
 
-async def test_variables_of_etcdctl_apply_to_a_pasted_endpoint(user: User, caplog: pytest.LogCaptureFixture) -> None:
+async def test_etcdctl_variables_apply_to_endpoint(user: User, caplog: pytest.LogCaptureFixture) -> None:
     user.environment["ETCDCTL_INSECURE_SKIP_TLS_VERIFY"] = "true"
     assert not (await user.find("https://one:8443", username="ops")).skips_verify
     assert not (await user.find("http://one:2379")).skips_verify
     assert not caplog.text
-    found = await user.find("one:2379")
-    assert str(found.address) == "etcds://one:2379"
-    assert found.skips_verify is True
+    config = await user.find("one:2379")
+    assert str(config.address) == "etcds://one:2379"
+    assert config.skips_verify is True
     assert "not verified" in caplog.text
 
 
-async def test_skipped_verification_and_metrics_port_come_from_the_saved_cluster(user: User) -> None:
+async def test_saved_skip_verify_and_metrics_port(user: User) -> None:
     user.saved_clusters.save(replace(PROD, insecure_skip_tls_verify=True, metrics_port=9090))
-    found = await user.find("Production")
-    assert found.skips_verify is True
-    assert found.metrics_port == 9090
+    config = await user.find("Production")
+    assert config.skips_verify is True
+    assert config.metrics_port == 9090
     assert (await user.find("Production", metrics_port=2381)).metrics_port == 2381

@@ -1,4 +1,4 @@
-"""The file of the saved clusters: edited by people and by the program, with mistakes, and removals that are undone."""
+"""The saved clusters file: manual edits, saving, error reporting and undoing removals."""
 
 import errno
 import os
@@ -71,9 +71,9 @@ def test_a_file_edited_by_hand_is_read_in_order(tmp_path: Path) -> None:
 def test_a_saved_cluster_is_found_by_name_case_or_id(tmp_path: Path) -> None:
     saved_clusters = write(tmp_path, BY_HAND)
     for name in ("Production", "pRODUCTION", "prod"):
-        found = saved_clusters.get(name)
-        assert found is not None
-        assert found.id == "prod"
+        cluster = saved_clusters.get(name)
+        assert cluster is not None
+        assert cluster.id == "prod"
     assert saved_clusters.get("Prod-u-ction") is None
 
 
@@ -179,9 +179,7 @@ def test_saving_keeps_a_symbolic_link(tmp_path: Path) -> None:
         ("[profiles.dev]", "[profile.dev]", 12, "did you mean “profiles”"),
     ],
 )
-def test_a_mistake_is_reported_with_its_line_and_the_file_is_not_changed(
-    tmp_path: Path, old: str, new: str, line: int, reason: str
-) -> None:
+def test_invalid_file_reports_line_and_is_unchanged(tmp_path: Path, old: str, new: str, line: int, reason: str) -> None:
     assert old in BY_HAND
     saved_clusters = write(tmp_path, BY_HAND.replace(old, new))
     before = saved_clusters.path.read_bytes()
@@ -203,9 +201,7 @@ def test_invalid_utf_8_is_reported_with_its_line(tmp_path: Path) -> None:
         SavedClusters(tmp_path).list()
 
 
-def test_a_write_error_is_reported_and_leaves_no_temporary_file(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_write_error_leaves_no_temp_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def replace(_self: Path, _config: Path) -> Path:
         raise PermissionError(13, os.strerror(13))
 
@@ -257,9 +253,9 @@ def test_saved_clusters_are_read_back(
     saved_clusters = SavedClusters(tmp_path_factory.mktemp("profiles"))
     saved_clusters.save(old)
     assert saved_clusters.list() == (old,)
-    renamed = replace(new, id=old.id)
-    saved_clusters.save(renamed)
-    assert saved_clusters.list() == (renamed,)
+    replacement = replace(new, id=old.id)
+    saved_clusters.save(replacement)
+    assert saved_clusters.list() == (replacement,)
 
 
 def test_default_values_are_not_written() -> None:
@@ -268,7 +264,7 @@ def test_default_values_are_not_written() -> None:
 
 
 @given(st.text(max_size=80))
-def test_any_text_is_read_or_reported_as_a_mistake(text: str) -> None:
+def test_any_text_parses_or_reports_error(text: str) -> None:
     try:
         read_saved_clusters(text, Path("x.toml"))
     except SavedClusterError as error:
@@ -317,7 +313,7 @@ def test_a_group_is_ignored_and_stays_in_the_file(tmp_path: Path) -> None:
     assert 'group = "EU"' in saved_clusters.path.read_text("utf-8")
 
 
-async def test_undo_restores_the_exact_text_and_the_secrets_one_by_one(tmp_path: Path) -> None:
+async def test_undo_restores_text_and_secrets(tmp_path: Path) -> None:
     saved_clusters = write(tmp_path, THREE)
     secrets = Secrets(lambda: None)
     prod, stage, dev = saved_clusters.list()
@@ -330,7 +326,7 @@ async def test_undo_restores_the_exact_text_and_the_secrets_one_by_one(tmp_path:
     await trash.undo()
     assert saved_clusters.list() == (stage, dev)
     assert trash.last == prod
-    for _again in range(2):
+    for _attempt in range(2):
         await trash.undo()
         assert saved_clusters.path.read_text("utf-8") == THREE
     assert await secrets.get("prod", "password") == "hush"
@@ -346,7 +342,7 @@ async def test_undo_keeps_later_changes(tmp_path: Path) -> None:
     assert saved_clusters.list() == (stage, replace(dev, username="me"), prod)
 
 
-async def test_undo_gives_no_password_to_a_new_cluster_with_the_same_id(tmp_path: Path) -> None:
+async def test_undo_withholds_password_from_reused_id(tmp_path: Path) -> None:
     saved_clusters = write(tmp_path, THREE)
     secrets = Secrets(lambda: None)
     prod, *_others = saved_clusters.list()
@@ -372,7 +368,7 @@ def test_removing_an_inline_table_fails_and_changes_nothing(tmp_path: Path) -> N
     assert saved_clusters.path.read_text("utf-8") == text
 
 
-def test_duplicate_names_in_the_file_do_not_prevent_other_changes(tmp_path: Path) -> None:
+def test_duplicate_names_allow_other_changes(tmp_path: Path) -> None:
     saved_clusters = write(tmp_path, THREE.replace("Staging", "Production"))
     _prod, _stage, dev = saved_clusters.list()
     saved_clusters.save(replace(dev, name="Mine"))

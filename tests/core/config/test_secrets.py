@@ -1,4 +1,4 @@
-"""Secrets: which keyrings are used, and what happens without one."""
+"""Keyring selection, and the in-memory fallback for secrets."""
 
 import asyncio
 import sys
@@ -81,9 +81,9 @@ def test_a_keyring_without_storage_is_not_used(monkeypatch: pytest.MonkeyPatch, 
 
 def test_a_plain_text_keyring_is_not_used(monkeypatch: pytest.MonkeyPatch) -> None:
     module = types.ModuleType("keyrings.alt.file")
-    plain = type("PlaintextKeyring", (FakeKeyring,), {"__module__": "keyrings.alt.file"})
+    plaintext_keyring = type("PlaintextKeyring", (FakeKeyring,), {"__module__": "keyrings.alt.file"})
     monkeypatch.setitem(sys.modules, module.__name__, module)
-    monkeypatch.setattr(keyring, "get_keyring", plain)
+    monkeypatch.setattr(keyring, "get_keyring", plaintext_keyring)
     assert find_keyring() is None
 
 
@@ -115,16 +115,16 @@ async def test_service_gets_its_secrets_from_systemd(monkeypatch: pytest.MonkeyP
 async def test_keyring_is_opened_only_for_a_login(address: str, username: str, is_opened: bool, tmp_path: Path) -> None:
     backend = FakeKeyring()
     saved_clusters = SavedClusters(tmp_path)
-    saved = SavedCluster(id="orders", name="orders", addresses=(address,), username=username)
-    saved_clusters.save(saved)
+    cluster = SavedCluster(id="orders", name="orders", addresses=(address,), username=username)
+    saved_clusters.save(cluster)
     secrets = Secrets(lambda: backend)
-    await CredentialStore(saved_clusters, secrets).load(saved)
-    await Trash(saved_clusters, secrets).remove(saved)
+    await CredentialStore(saved_clusters, secrets).load(cluster)
+    await Trash(saved_clusters, secrets).remove(cluster)
     assert bool(backend.threads) is is_opened
 
 
 @pytest.mark.parametrize("is_answered", [True, False])
-async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_waiting_for_locked_keyring_is_reported(is_answered: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     backend = FakeKeyring()
     unlocked = threading.Event()
     text = list[str]()
@@ -166,7 +166,7 @@ async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.parametrize("error", [None, RuntimeError("the user closed the prompt")])
-async def test_failed_delete_is_reported_but_a_missing_secret_is_not(error: Exception | None) -> None:
+async def test_delete_reports_failure_but_not_missing_secret(error: Exception | None) -> None:
     backend = FakeKeyring()
     text = list[str]()
     secrets = Secrets(lambda: backend)

@@ -1,4 +1,4 @@
-"""Which alerts notify the user, and when."""
+"""Alert settings: alert selection, quiet hours and webhooks."""
 
 from datetime import datetime
 
@@ -40,7 +40,7 @@ def test_quiet_hours_can_span_midnight(hours: str, quiet: tuple[str, ...], loud:
     assert not any(is_quiet(settings, clock) for clock in loud)
 
 
-def test_quiet_hours_belong_to_the_day_on_which_they_begin() -> None:
+def test_quiet_hours_belong_to_start_day() -> None:
     nights = AlertSettings(quiet_hours="22:00-07:00", quiet_days=frozenset({"fri"}))
     assert not is_quiet(nights, "06:00", FRIDAY)
     assert is_quiet(nights, "23:00", FRIDAY)
@@ -50,11 +50,11 @@ def test_quiet_hours_belong_to_the_day_on_which_they_begin() -> None:
     assert [is_quiet(weekend, "12:00", day) for day in (FRIDAY, SATURDAY, SUNDAY)] == [False, True, True]
 
 
-def test_repr_contains_neither_the_webhook_nor_the_command() -> None:
+def test_repr_hides_webhook_and_command() -> None:
     alerts = AlertSettings(webhook="https://chat.example.com/hooks/KEY", command="page --key KEY", sound=True)
-    shown = repr(Settings(alerts=alerts))
-    assert "sound=True" in shown
-    assert "KEY" not in shown
+    text = repr(Settings(alerts=alerts))
+    assert "sound=True" in text
+    assert "KEY" not in text
 
 
 @pytest.mark.parametrize("url", ["chat.example.com/hooks/KEY", "ftp://chat.example.com", "https:///KEY", "https://a b"])

@@ -1,4 +1,4 @@
-"""The settings file: edited by people and by the program, and with problems."""
+"""The settings file: manual edits, saving and error reporting."""
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -84,11 +84,17 @@ def test_a_change_keeps_comments_order_and_formatting(tmp_path: Path) -> None:
     file.put(("window", "times"), "local")
     file.put(("recording", "keep_days"), 7)
     lines = file.path.read_text("utf-8").splitlines()
-    kept = ["# For the wall.", "[window]   # the one in the corridor", "# it is dark there", "", "# Much disk here."]
-    assert lines == [*kept, "[recording]"]
+    preserved_lines = [
+        "# For the wall.",
+        "[window]   # the one in the corridor",
+        "# it is dark there",
+        "",
+        "# Much disk here.",
+    ]
+    assert lines == [*preserved_lines, "[recording]"]
 
 
-def test_the_first_change_writes_a_file_that_explains_all_settings(tmp_path: Path) -> None:
+def test_new_file_documents_all_settings(tmp_path: Path) -> None:
     file = SettingsFile(tmp_path)
     file.put(("window", "theme"), "dark")
     text = file.path.read_text("utf-8")
@@ -104,9 +110,9 @@ def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
     for section in sections_of(Settings):
         for setting in section.settings:
             lines = setting.as_lines()
-            shown = "\n".join(f"# {line}" for line in lines)
-            assert shown in text
-            settings, problems = read_settings(text.replace(shown, "\n".join(lines)), Settings)
+            commented_text = "\n".join(f"# {line}" for line in lines)
+            assert commented_text in text
+            settings, problems = read_settings(text.replace(commented_text, "\n".join(lines)), Settings)
             assert not problems
             assert (setting.of(settings) == setting.default) is not bool(setting.example and setting.default == {})
 
@@ -124,9 +130,9 @@ def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
         ("[window]\ntheme = dark", 2, "Invalid value: a string needs quotes"),
     ],
 )
-def test_a_problem_is_reported_with_its_line_and_affects_only_that_line(text: str, line: int, sentence: str) -> None:
-    whole = text + "\n[recording]\nlargest_gb = 9" if "[recording]" not in text else text + "\nlargest_gb = 9"
-    settings, problems = read_settings(whole, Settings)
+def test_error_affects_only_its_line(text: str, line: int, sentence: str) -> None:
+    full_text = text + "\n[recording]\nlargest_gb = 9" if "[recording]" not in text else text + "\nlargest_gb = 9"
+    settings, problems = read_settings(full_text, Settings)
     assert [(problem.line, problem.reason) for problem in problems] == [(line, sentence)]
     assert settings.recording.largest_gb == 9
     assert settings.window.theme == "system"
@@ -173,13 +179,13 @@ def test_any_changes_keep_comments_and_are_read_back(above: list[str], changes: 
     above = [line for line in above if not line.startswith("[")] + list(tables)
     for before in ("\n".join([*above, ""]), "\r\n".join(above), example_text(Settings, INTRODUCTION)):
         text = before
-        wanted: dict[tuple[str, ...], Any] = {}
+        expected: dict[tuple[str, ...], Any] = {}
         for setting, value in changes:
             text = with_setting(text, setting, value)
-            wanted[setting.path] = value
-            read, problems = read_settings(text, Settings)
+            expected[setting.path] = value
+            settings, problems = read_settings(text, Settings)
             assert not problems
-            assert all(element.of(read) == wanted.get(element.path, element.default) for element in ALL)
+            assert all(element.of(settings) == expected.get(element.path, element.default) for element in ALL)
         lines = iter(text.replace("\r", "").split("\n"))
         assert all(line in lines for line in before.replace("\r", "").removesuffix("\n").split("\n"))
 

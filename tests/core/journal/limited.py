@@ -1,4 +1,4 @@
-"""A journal with limits for its retention."""
+"""A test journal with retention limits."""
 
 import sqlite3
 from dataclasses import dataclass
@@ -52,8 +52,8 @@ class JournalWithLimits:
         ended_ns, stream.now_ns = stream.now_ns, stream.now_ns + by_ns
         self.writer.write([NewRun(ended_ns, stream.now_ns, stream.next_event), stream.checkpoint()])
         change = stream.tick()
-        corrected = replace(change.observation, text=tick(0, ClockChange(by_ns)).text)
-        self.writer.write([replace(change, observation=corrected)])
+        clock_tick = replace(change.observation, text=tick(0, ClockChange(by_ns)).text)
+        self.writer.write([replace(change, observation=clock_tick)])
 
     def record_for(self, seconds: int) -> None:
         """Continue the run for this long."""

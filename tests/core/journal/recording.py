@@ -22,9 +22,9 @@ class RecordedStream:
         self.appender = appender
         self.stream = stream
 
-    def record(self, *seen: RecordedObservation) -> None:
+    def record(self, *observations: RecordedObservation) -> None:
         """Record observations as the monitor does."""
-        for observation in seen:
+        for observation in observations:
             self.appender.record(observation)
             if self.appender.wants_checkpoint:
                 self.appender.put_checkpoint(self.stream.checkpoint())
@@ -59,9 +59,9 @@ def a_run() -> RunInfo:
 def read(path: Path) -> list[Observation]:
     """Return all observations of a file in order, after checking that none is missing."""
     with JournalReader(path) as reader:
-        found = list(reader.observations())
-    assert [seq for seq, _ in found] == list(range(1, len(found) + 1))
-    return [item for _, item in found]
+        rows = list(reader.observations())
+    assert [seq for seq, _ in rows] == list(range(1, len(rows) + 1))
+    return [item for _, item in rows]
 
 
 class FaultyConnection(sqlite3.Connection):

@@ -1,4 +1,4 @@
-"""Observations as a monitor passes them to its recorder. Each has a different number in its text."""
+"""A generator of uniquely numbered observations to feed to a recorder."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -62,15 +62,15 @@ class ObservationStream:
         earlier = self.events[number]
         node = "node1"
         observation = self._observation(node, Kind.FRAME, f'{{"type": "pong", "timestamp": "completes {self.count}"}}')
-        whole = replace(earlier, evidence=(*earlier.evidence, observation), completes=earlier, is_pushed=True)
-        moved = replace(whole, node="node9", observation=observation) if number % 2 else whole
-        own = self._plain(observation, node)
-        seen = RecordedObservation(observation, (moved, own), (number, self.next_event))
-        self.events[number] = moved
-        self.events[self.next_event] = own
+        completed_event = replace(earlier, evidence=(*earlier.evidence, observation), completes=earlier, is_pushed=True)
+        replacement = replace(completed_event, node="node9", observation=observation) if number % 2 else completed_event
+        new_event = self._plain(observation, node)
+        record = RecordedObservation(observation, (replacement, new_event), (number, self.next_event))
+        self.events[number] = replacement
+        self.events[self.next_event] = new_event
         self.next_event += 1
-        self.seen.append(seen)
-        return seen
+        self.seen.append(record)
+        return record
 
     def checkpoint(self, size: int = 200) -> Checkpoint:
         """Return a checkpoint after everything so far."""
@@ -93,6 +93,6 @@ class ObservationStream:
         numbers = tuple(range(self.next_event, self.next_event + len(events)))
         self.next_event += len(events)
         self.events.update(zip(numbers, events, strict=True))
-        seen = RecordedObservation(observation, tuple(events), numbers)
-        self.seen.append(seen)
-        return seen
+        record = RecordedObservation(observation, tuple(events), numbers)
+        self.seen.append(record)
+        return record

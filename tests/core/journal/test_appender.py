@@ -79,22 +79,22 @@ async def test_recorded_observations_are_read_in_order(tmp_path: Path) -> None:
         assert run.first_event == START_NS // 1_000
         assert run.ended_ns is not None
         assert reader.meta()["cluster"] == "Test"
-        kept = reader.checkpoint(10**9)
-        assert kept is not None
-        assert kept.state.startswith(f"state after {kept.seq}".encode())
-        assert kept.seq >= 2 * CHECKPOINT_EVERY
+        checkpoint = reader.checkpoint(10**9)
+        assert checkpoint is not None
+        assert checkpoint.state.startswith(f"state after {checkpoint.seq}".encode())
+        assert checkpoint.seq >= 2 * CHECKPOINT_EVERY
     with closing(open_journal(path)) as connection:
         check_whole(connection)
 
 
 async def test_second_run_continues_the_same_file(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
-    seen = []
+    observations = []
     for _ in range(3):
         async with recording(JournalAppender(path, a_run())) as live:
             live.record(*live.stream.frames(10))
-        seen += [observation.observation for observation in live.stream.seen]
-    assert read(path) == seen
+        observations += [observation.observation for observation in live.stream.seen]
+    assert read(path) == observations
     with JournalReader(path) as reader:
         assert [run.first_event for run in reader.runs()] == [START_NS // 1_000 + 10 * number for number in range(3)]
         assert reader.extent().events == 30
@@ -113,11 +113,11 @@ async def test_recording_starts_again_after_an_unexpected_error(tmp_path: Path, 
         live.record(*live.stream.frames(4))
         await live.recorded()
     # A batch that fails twice would block everything after it, so it becomes a gap.
-    lost = 0 if failures == 1 else 3
-    assert live.appender.lost == lost
-    assert read(path) == [observation.observation for observation in live.stream.seen[lost:]]
+    lost_count = 0 if failures == 1 else 3
+    assert live.appender.lost == lost_count
+    assert read(path) == [observation.observation for observation in live.stream.seen[lost_count:]]
     with JournalReader(path) as reader:
-        assert [(gap.reason, gap.lost) for gap in reader.gaps()] == [("internal error", 3)] * bool(lost)
+        assert [(gap.reason, gap.lost) for gap in reader.gaps()] == [("internal error", 3)] * bool(lost_count)
 
 
 async def test_observations_wait_in_memory_while_the_disk_is_full(tmp_path: Path) -> None:
@@ -146,7 +146,7 @@ async def test_observations_wait_in_memory_while_the_disk_is_full(tmp_path: Path
         assert len(reader.runs()) == 1  # it is still the same run
 
 
-async def test_dropped_observations_become_a_gap_followed_by_a_checkpoint(tmp_path: Path) -> None:
+async def test_overflow_writes_gap_then_checkpoint(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     switch = _Switch(lambda: sqlite_error(sqlite3.SQLITE_FULL))
     switch.is_on = False
@@ -157,25 +157,25 @@ async def test_dropped_observations_become_a_gap_followed_by_a_checkpoint(tmp_pa
         live.record(live.stream.frame())
         await until(lambda: live.problem == "disk full")
         live.record(*live.stream.frames(200))
-        lost = live.appender.lost
-        assert 100 < lost < 200
+        lost_count = live.appender.lost
+        assert 100 < lost_count < 200
         assert not live.appender.wants_checkpoint  # no checkpoint while observations are being dropped
         switch.is_on = False
-        kept = 206 - lost
-        await until(lambda: live.appender.status.last_event == live.appender.first_event + kept - 1)
+        kept_count = 206 - lost_count
+        await until(lambda: live.appender.status.last_event == live.appender.first_event + kept_count - 1)
         live.record(*live.stream.frames(3))
-        assert live.appender.lost == lost
-    seen = [observation.observation for observation in live.stream.seen]
-    assert read(path) == seen[:kept] + seen[-3:]
+        assert live.appender.lost == lost_count
+    observations = [observation.observation for observation in live.stream.seen]
+    assert read(path) == observations[:kept_count] + observations[-3:]
     with JournalReader(path) as reader:
         (gap,) = reader.gaps()
-        assert gap.lost == lost
+        assert gap.lost == lost_count
         assert gap.reason == "disk full"
-        assert gap.since_ns == seen[kept].received_ns
-        assert gap.until_ns == seen[-3].received_ns
-        state = reader.checkpoint(kept + 1)
+        assert gap.since_ns == observations[kept_count].received_ns
+        assert gap.until_ns == observations[-3].received_ns
+        state = reader.checkpoint(kept_count + 1)
         assert state is not None
-        assert state.seq == kept + 1
+        assert state.seq == kept_count + 1
 
 
 async def test_gap_at_the_end_is_recorded(tmp_path: Path) -> None:
@@ -263,7 +263,7 @@ async def test_status_names_the_disk_error_and_recording_resumes(
 
 
 @pytest.mark.parametrize("seed", range(5))
-async def test_random_disk_errors_neither_lose_nor_duplicate_observations(tmp_path: Path, seed: int) -> None:
+async def test_disk_errors_cause_no_loss_or_duplicates(tmp_path: Path, seed: int) -> None:
     path = tmp_path / "a.journal"
     rng = Random(seed)
     codes = (sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_BUSY, sqlite3.SQLITE_READONLY)
@@ -310,7 +310,7 @@ async def test_recording_begins_once_its_folder_can_be_created(tmp_path: Path) -
     assert read(path) == [observation.observation for observation in live.stream.seen]
 
 
-async def test_disk_problem_is_logged_once_while_it_lasts(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+async def test_ongoing_disk_error_is_logged_once(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     attempts: list[Path] = []
 
     def connect(path: Path) -> sqlite3.Connection:
@@ -364,7 +364,7 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(
 
 
 @removes_open_file
-async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: Path, no_idle_checks: None) -> None:
+async def test_recording_continues_in_replaced_journal(tmp_path: Path, no_idle_checks: None) -> None:
     path = tmp_path / "a.journal"
     other = tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:
@@ -416,7 +416,7 @@ async def test_recording_waits_while_another_program_locks_the_file(
 async def test_damaged_journal_is_renamed_and_a_new_one_created(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     broken = b"SQLite format 3\x00" + bytes(range(256)) * 40
-    kept = []
+    backups = []
     for number in range(3):  # within one second, so the names need a number
         path.write_bytes(broken + bytes([number]))
         async with recording(JournalAppender(path, a_run())) as live:
@@ -425,9 +425,9 @@ async def test_damaged_journal_is_renamed_and_a_new_one_created(tmp_path: Path) 
             aside = live.appender.status.set_aside
         assert aside is not None
         assert read(path) == [observation.observation for observation in live.stream.seen]
-        kept.append(aside)
-    assert [aside.read_bytes()[-1] for aside in kept] == [0, 1, 2]
-    assert all(aside.name.startswith("a-damaged-") for aside in kept)
+        backups.append(aside)
+    assert [aside.read_bytes()[-1] for aside in backups] == [0, 1, 2]
+    assert all(aside.name.startswith("a-damaged-") for aside in backups)
 
 
 async def test_journal_that_is_damaged_while_recording_is_renamed(tmp_path: Path) -> None:
@@ -443,13 +443,13 @@ async def test_journal_that_is_damaged_while_recording_is_renamed(tmp_path: Path
         await live.recorded()
         aside = live.appender.status.set_aside
         assert live.appender.status.is_recording
-    seen = [observation.observation for observation in live.stream.seen]
+    observations = [observation.observation for observation in live.stream.seen]
     assert aside is not None
-    assert read(aside) == seen[:10]
-    assert read(path) == seen[10:]
+    assert read(aside) == observations[:10]
+    assert read(path) == observations[10:]
 
 
-async def test_foreign_or_later_file_is_not_changed(tmp_path: Path) -> None:
+async def test_foreign_or_newer_file_is_unchanged(tmp_path: Path) -> None:
     foreign = tmp_path / "foreign.journal"
     later = tmp_path / "later.journal"
     with closing(sqlite3.connect(foreign)) as connection:
@@ -513,9 +513,9 @@ async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: 
             await asyncio.sleep(0.01)
         await until(lambda: _first_seq(path) > 5_000)
     with JournalReader(path) as reader:
-        found = list(reader.observations())
-    assert [seq for seq, _ in found] == list(range(found[0][0], 20_001))
-    assert [item for _, item in found] == [item.observation for item in live.stream.seen[-len(found) :]]
+        rows = list(reader.observations())
+    assert [seq for seq, _ in rows] == list(range(rows[0][0], 20_001))
+    assert [item for _, item in rows] == [item.observation for item in live.stream.seen[-len(rows) :]]
     with closing(open_journal(path)) as connection:
         check_whole(connection)
 

@@ -28,10 +28,10 @@ def test_killed_recorder_loses_at_most_the_last_second(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     rng = Random(5)
     seqs = 0
-    with victims() as made:
+    with victims() as launcher:
         for number in range(1, KILLS + 1):
             is_long = number % LONG_EVERY == 0
-            least, most = made.live(path, rng.uniform(1.5, 1.8) if is_long else rng.uniform(0.0, 0.15))
+            least, most = launcher.live(path, rng.uniform(1.5, 1.8) if is_long else rng.uniform(0.0, 0.15))
             count = written_by_last(path, seqs)
             assert least <= count <= most, f"kill {number}"
             seqs += count
@@ -48,8 +48,8 @@ def written_by_last(path: Path, before: int) -> int:
     with JournalReader(path) as reader:
         first_event = reader.runs()[-1].first_event
         rows = [(seq, json.loads(item.text)["data"]["latency_ms"]) for seq, item in reader.observations(before)]
-        found = reader.rows(range(first_event, reader.end_event()))
-        events = [(number, found[number].seq) for number in sorted(found)]
+        stored_rows = reader.rows(range(first_event, reader.end_event()))
+        events = [(number, stored_rows[number].seq) for number in sorted(stored_rows)]
     assert rows == [(before + 1 + number, number) for number in range(len(rows))]
     assert events == [(first_event + number, before + 1 + number) for number in range(len(rows))]
     return len(rows)

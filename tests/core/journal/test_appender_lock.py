@@ -33,8 +33,8 @@ async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) ->
 @posix_processes
 async def test_lock_is_released_when_its_process_is_killed(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
-    with victims() as made:
-        process = made.process
+    with victims() as launcher:
+        process = launcher.process
         assert process.stdin is not None
         assert process.stdout is not None
         process.stdin.write(f"{path}\n")

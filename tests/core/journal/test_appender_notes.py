@@ -1,4 +1,4 @@
-"""Notes that are written while a recorder works."""
+"""Writing notes while a journal is being recorded."""
 
 from pathlib import Path
 
@@ -16,38 +16,38 @@ from tests.support.waiting import until
 
 async def test_notes_are_saved_and_deleted_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    kept = new_note("kept", START_NS, START_NS)
-    changed = new_note("second", START_NS + NS, START_NS + NS)
-    removed = new_note("removed", START_NS + 2 * NS, START_NS)
+    kept_note = new_note("kept", START_NS, START_NS)
+    edited_note = new_note("second", START_NS + NS, START_NS + NS)
+    deleted_note = new_note("removed", START_NS + 2 * NS, START_NS)
     appender = JournalAppender(path, a_run())
     async with recording(appender) as live:
         live.record(live.stream.frame())
-        for note in (kept, new_note("first", START_NS + NS, START_NS + NS), removed, changed):
+        for note in (kept_note, new_note("first", START_NS + NS, START_NS + NS), deleted_note, edited_note):
             appender.put_note(note)
-        appender.remove_note(removed.id)
+        appender.remove_note(deleted_note.id)
         await live.recorded()
         with JournalReader(path) as reader:
-            await until(lambda: reader.notes() == [kept, changed])
+            await until(lambda: reader.notes() == [kept_note, edited_note])
     with JournalReader(path) as reader:
-        assert reader.notes() == [kept, changed]
+        assert reader.notes() == [kept_note, edited_note]
 
 
 @pytest.mark.slow
 async def test_another_process_can_add_a_note_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    ours = new_note("ours", START_NS, START_NS)
-    theirs = new_note("theirs", START_NS + NS, START_NS + NS)
+    local_note = new_note("ours", START_NS, START_NS)
+    external_note = new_note("theirs", START_NS + NS, START_NS + NS)
     appender = JournalAppender(path, a_run())
     async with recording(appender) as live:
         live.record(live.stream.frame())
         await live.recorded()
-        add_note(path, theirs)
-        appender.put_note(ours)
+        add_note(path, external_note)
+        appender.put_note(local_note)
         live.record(*live.stream.frames(20))
         await live.recorded()
         assert not live.problem
     with JournalReader(path) as reader:
-        assert reader.notes() == [ours, theirs]
+        assert reader.notes() == [local_note, external_note]
         assert reader.extent().observations == 21
 
 

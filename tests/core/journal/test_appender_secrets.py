@@ -1,4 +1,4 @@
-"""Passwords and tokens of real sessions are in no journal, recording or log."""
+"""Passwords and tokens never appear in journals, recordings or logs."""
 
 import sqlite3
 import zlib
@@ -29,24 +29,24 @@ WRONG_PASSWORD: Final = "quite-wrong-7316"
 @pytest.fixture
 def secrets(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Return a list that collects the tokens of all sessions. Add the passwords to it."""
-    found: list[str] = []
+    values: list[str] = []
     take = Tokens.apply_login
 
     def collect_frames(tokens: Tokens, answer: LoginResponse, now_ns: int) -> None:
-        found.extend(secret for secret in (answer.token, answer.refresh_token) if secret)
+        values.extend(secret for secret in (answer.token, answer.refresh_token) if secret)
         take(tokens, answer, now_ns)
 
     monkeypatch.setattr(Tokens, "apply_login", collect_frames)
-    return found
+    return values
 
 
 @asynccontextmanager
 async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[MonitorLog]:
     """Record a session with a log. Everything is written at the end."""
-    about = {"cluster": config.name, "sources": "\n".join(str(address) for address in config.addresses)}
+    metadata = {"cluster": config.name, "sources": "\n".join(str(address) for address in config.addresses)}
     log = path.with_name("helios-desktop.log")
     with logging_to(log, "debug"):
-        async with recording_to(path, config, about) as session:
+        async with recording_to(path, config, metadata) as session:
             yield session
     assert "connection authenticating" in log.read_text("utf-8") or not config.credentials.has_login
 
@@ -110,13 +110,13 @@ async def test_no_secret_of_captured_sessions_is_recorded(tmp_path: Path, secret
 async def test_rejected_password_and_token_are_not_recorded(tmp_path: Path) -> None:
     async with FakeGoGateway() as gateway:
         address = parse_address(gateway.url)
-        given = gateway.accounts.make_token("viewer")
+        token = gateway.accounts.make_token("viewer")
         for name, credentials in (
             ("password", Credentials("admin", WRONG_PASSWORD)),
-            ("token", Credentials(token=given)),
+            ("token", Credentials(token=token)),
         ):
             async with recorded(
                 tmp_path / f"{name}.journal", ClusterConfig("Real", (address,), credentials)
             ) as session:
                 await session.until(lambda: any(map(session.times_in, (Phase.REJECTED, Phase.BACKOFF))))
-    assert files_with_any(tmp_path, [WRONG_PASSWORD, given]) == []
+    assert files_with_any(tmp_path, [WRONG_PASSWORD, token]) == []

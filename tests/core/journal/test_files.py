@@ -141,8 +141,8 @@ def test_invalid_row_is_reported_as_damage_without_its_sql(tmp_path: Path, line:
     write(path)
     with closing(sqlite3.connect(path)) as connection, connection:
         (count,) = connection.execute("SELECT last_seq - first_seq + 1 FROM chunk").fetchone()
-        packed = zlib.compress(b"\n".join([line] * count)).ljust(MIN_LINE_BYTES * count, b"\0")
-        connection.execute("UPDATE chunk SET observations = ?", (packed,))
+        blob = zlib.compress(b"\n".join([line] * count)).ljust(MIN_LINE_BYTES * count, b"\0")
+        connection.execute("UPDATE chunk SET observations = ?", (blob,))
     with open_reader(path) as reader, pytest.raises(RecordingError) as raised, reading(path):
         list(reader.observations())
     assert str(raised.value).startswith(f"{path} is damaged (it has invalid text). To save what can still be read")
@@ -209,7 +209,7 @@ def kill_while_writing(path: Path) -> None:
 
 
 @pytest.mark.parametrize("has_file", [True, False])
-def test_new_recording_ignores_the_log_of_the_file_it_replaces(tmp_path: Path, *, has_file: bool) -> None:
+def test_new_recording_ignores_stale_wal(tmp_path: Path, *, has_file: bool) -> None:
     target = tmp_path / "new.helios"
     kill_while_writing(target)
     if not has_file:
@@ -275,7 +275,7 @@ def test_error_names_the_missing_log_of_a_killed_recorder(tmp_path: Path) -> Non
 
 
 @posix_files
-def test_journal_without_a_log_is_read_from_a_read_only_folder(tmp_path: Path) -> None:
+def test_journal_without_wal_in_read_only_folder(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     with closing(open_journal(path)) as connection:
         write_run(connection, 3)
@@ -284,7 +284,7 @@ def test_journal_without_a_log_is_read_from_a_read_only_folder(tmp_path: Path) -
         assert reader.extent().observations == 3
 
 
-def test_closing_interrupts_the_check_for_damage_but_not_the_last_writes() -> None:
+def test_close_interrupts_integrity_check_not_writes() -> None:
     fill = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n LIMIT 50000) INSERT INTO t SELECT x FROM n"
     with closing(sqlite3.connect(":memory:", isolation_level=None)) as connection:
         connection.execute("CREATE TABLE t (x CHECK (x > 0))")

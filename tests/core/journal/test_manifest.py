@@ -1,4 +1,4 @@
-"""The search for a gap that contains a period."""
+"""Checking whether a gap covers a time range."""
 
 from hypothesis import given
 from hypothesis import strategies as st

@@ -39,19 +39,19 @@ def test_notes_are_read_in_order_of_time(recording: Path) -> None:
 def test_note_is_replaced_by_id_and_deleted(recording: Path) -> None:
     note = new_note("first", START_NS, START_NS)
     add_note(recording, note)
-    changed = Note(note.id, note.at_ns, None, None, "second", START_NS + NS)
-    add_note(recording, changed)
-    assert notes_in(recording) == [changed]
+    edited_note = Note(note.id, note.at_ns, None, None, "second", START_NS + NS)
+    add_note(recording, edited_note)
+    assert notes_in(recording) == [edited_note]
     remove_note(recording, note.id)
     assert notes_in(recording) == []
 
 
 def test_recorder_writes_notes_in_order(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
-    one = new_note("one", START_NS, START_NS)
+    first_note = new_note("one", START_NS, START_NS)
     two = new_note("two", START_NS + NS, START_NS)
     with closing(open_journal(path)) as connection:
-        Writer(connection).write([PutNote(one), PutNote(two), RemoveNote(one.id)])
+        Writer(connection).write([PutNote(first_note), PutNote(two), RemoveNote(first_note.id)])
     assert notes_in(path) == [two]
 
 
@@ -91,7 +91,7 @@ def test_note_in_a_foreign_file_is_an_error(tmp_path: Path) -> None:
 
 
 @given(st.text(st.characters(exclude_categories=())))
-def test_note_text_has_no_control_characters_and_a_maximum_length(text: str) -> None:
+def test_note_text_is_sanitized_and_truncated(text: str) -> None:
     tidy = tidy_text(text)
     assert len(tidy) <= MAX_CHARACTERS
     assert all(item in "\n\t" or item.isprintable() or item.isspace() or ord(item) > 0xA0 for item in tidy)

@@ -39,9 +39,7 @@ def segments(*numbers: int) -> list[int]:
     return [seq for number in numbers for seq in range(number * SEGMENT + 1, (number + 1) * SEGMENT + 1)]
 
 
-def test_step_deletes_a_share_of_the_segments_but_only_expired_ones(
-    journal: JournalWithLimits, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_step_deletes_fraction_of_expired_segments(journal: JournalWithLimits, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.retention._SHARE_PER_STEP", 0.5)
     journal.write_segments(8)
     retention = journal.retention(RetentionLimits(age_s=2.5 * SEGMENT_S))
@@ -88,9 +86,7 @@ def test_clock_that_is_wrong_for_minutes_deletes_nothing(
 
 
 @pytest.mark.parametrize(("recorded_s", "is_kept"), [(7_200, True), (600, False)])
-def test_hours_with_a_date_in_the_future_expire_only_by_the_time_recorded_since(
-    journal: JournalWithLimits, recorded_s: int, is_kept: bool
-) -> None:
+def test_future_data_expires_by_recorded_time(journal: JournalWithLimits, recorded_s: int, is_kept: bool) -> None:
     journal.record_for(recorded_s)
     present_ns = journal.now_ns
     for days, seconds in ((3_000, 20), (30, 7_200)):  # two starts with a clock in the past
@@ -103,7 +99,7 @@ def test_hours_with_a_date_in_the_future_expire_only_by_the_time_recorded_since(
     assert journal.seqs()[0] > 1
 
 
-def test_short_runs_confirm_the_clock_together_and_deleting_is_logged(
+def test_short_runs_confirm_clock_and_log_deletion(
     journal: JournalWithLimits, caplog: pytest.LogCaptureFixture
 ) -> None:
     caplog.set_level(logging.INFO)
@@ -141,9 +137,9 @@ def test_segment_is_deleted_when_its_end_is_too_old(journal: JournalWithLimits) 
     with JournalReader(journal.path) as reader:
         assert reader.extent().events == len(journal.seqs())
         assert reader.first_event() == 2 * SEGMENT + 1
-        kept = reader.checkpoint(2 * SEGMENT)
-        assert kept is not None
-        assert kept.seq == 2 * SEGMENT  # every later time can be reached from it
+        checkpoint = reader.checkpoint(2 * SEGMENT)
+        assert checkpoint is not None
+        assert checkpoint.seq == 2 * SEGMENT  # every later time can be reached from it
 
 
 def test_changed_limits_apply_to_the_next_step(journal: JournalWithLimits) -> None:
@@ -181,7 +177,7 @@ def test_corrected_clock_deletes_nothing(journal: JournalWithLimits) -> None:
     assert journal.seqs() == segments(0, 1, 2)
 
 
-def test_segment_with_a_time_in_the_future_is_deleted_with_the_next_one(journal: JournalWithLimits) -> None:
+def test_future_segment_is_deleted_with_next(journal: JournalWithLimits) -> None:
     journal.restart(START_NS + 10 * 365 * DAY_NS)
     journal.write_segments(1)
     journal.restart(START_NS)
@@ -210,10 +206,10 @@ def test_oldest_data_is_deleted_if_the_file_is_too_large(journal: JournalWithLim
         "SELECT (page_count - freelist_count) * page_size "
         "FROM pragma_page_count, pragma_freelist_count, pragma_page_size"
     )
-    (used,) = journal.connection.execute(pages).fetchone()
-    journal.retain(RetentionLimits(size_bytes=used // 2))
+    (used_size,) = journal.connection.execute(pages).fetchone()
+    journal.retain(RetentionLimits(size_bytes=used_size // 2))
     (used_now,) = journal.connection.execute(pages).fetchone()
-    assert 0.2 * used < used_now <= used // 2
+    assert 0.2 * used_size < used_now <= used_size // 2
     seqs = journal.seqs()
     assert seqs == list(range(seqs[0], 80 * SEGMENT + 1))
 
@@ -322,10 +318,10 @@ def test_event_numbers_are_never_reused(journal: JournalWithLimits) -> None:
     journal.write_segments(2)
     journal.retain(RetentionLimits(size_bytes=0))
     assert journal.seqs() == []
-    again = Writer(journal.connection)
-    assert again.last_event == 2 * SEGMENT
-    assert again.last_seq == 2 * SEGMENT
-    again.write(journal.stream.frames(3))
+    new_writer = Writer(journal.connection)
+    assert new_writer.last_event == 2 * SEGMENT
+    assert new_writer.last_seq == 2 * SEGMENT
+    new_writer.write(journal.stream.frames(3))
     assert event_numbers(journal.connection) == [2 * SEGMENT + 1, 2 * SEGMENT + 2, 2 * SEGMENT + 3]
 
 
@@ -381,12 +377,12 @@ def test_oldest_data_is_deleted_if_disk_space_is_low(journal: JournalWithLimits)
     retention.check_free_space(journal.connection)
 
 
-def test_nothing_expires_while_the_servers_deny_the_date(journal: JournalWithLimits) -> None:
+def test_no_expiry_while_server_dates_differ(journal: JournalWithLimits) -> None:
     journal.write_segments(3)
-    for differs, kept in (("yes", segments(0, 1, 2)), ("", segments(2))):
+    for differs, expected in (("yes", segments(0, 1, 2)), ("", segments(2))):
         journal.writer.describe({CLOCK_DIFFERS: differs})
         journal.retain(RetentionLimits(age_s=0.5 * SEGMENT_S))
-        assert journal.seqs() == kept
+        assert journal.seqs() == expected
 
 
 @pytest.mark.parametrize(("woke_s", "awake_s"), [(50, 100), (160, 40), (201, 0), (300, 100)])
@@ -396,7 +392,7 @@ def test_only_the_time_since_waking_confirms_the_date(woke_s: int, awake_s: int)
     assert part.end_ns == 200 * NS
 
 
-def test_calm_rest_of_a_run_does_not_lack_its_events(journal: JournalWithLimits) -> None:
+def test_eventless_remainder_does_not_lack_events(journal: JournalWithLimits) -> None:
     journal.write_segments(1)
     journal.grow_old()
     journal.retain(RetentionLimits(age_s=1.0))

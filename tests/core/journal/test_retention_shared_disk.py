@@ -1,4 +1,4 @@
-"""If the disk is nearly full, the largest journals pay: a cluster that floods costs the others nothing."""
+"""On a nearly full disk the largest journals are trimmed first, so a noisy cluster cannot starve the others."""
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
@@ -60,28 +60,28 @@ def create(tmp_path: Path) -> Iterator[Callable[[int], SharingJournal]]:
             connection = stack.enter_context(closing(open_journal(path)))
             writer = Writer(connection)
             writer.begin_run(START_NS, 1, "test", 1)
-            created = SharingJournal(JournalWithLimits(path, connection, writer, ObservationStream()))
-            stack.callback(created.retention.close)
-            created.grow(segments)
-            created.retain()
-            return created
+            journal = SharingJournal(JournalWithLimits(path, connection, writer, ObservationStream()))
+            stack.callback(journal.retention.close)
+            journal.grow(segments)
+            journal.retain()
+            return journal
 
         yield create
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("flood", [15, 45])
-def test_flooding_cluster_neither_erases_nor_stops_the_recordings_of_others(
+def test_flooding_cluster_does_not_affect_others(
     create: Callable[[int], SharingJournal], flood: int, tmp_path: Path
 ) -> None:
-    calm = create(5)
+    quiet_journal = create(5)
     small = create(2)
     flooding = create(1)
     for _round in range(2):
         flooding.grow(flood)
-        for item in (calm, small, flooding):
+        for item in (quiet_journal, small, flooding):
             item.retain()
-    assert calm.segments == 5
+    assert quiet_journal.segments == 5
     assert small.segments == 2
     assert 5 < flooding.segments < 15
     assert free_beside(tmp_path) >= GIB
@@ -100,21 +100,21 @@ def test_large_journals_end_with_equal_shares(create: Callable[[int], SharingJou
 
 
 def test_journal_that_is_no_longer_recorded_frees_nothing(create: Callable[[int], SharingJournal]) -> None:
-    calm = create(2)
-    ended = create(2)
-    ended.grow(25)
-    ended.retention.close()
+    quiet_journal = create(2)
+    closed_journal = create(2)
+    closed_journal.grow(25)
+    closed_journal.retention.close()
     with pytest.raises(LowDiskSpaceError):
-        calm.retain()
+        quiet_journal.retain()
 
 
-def test_few_large_observations_get_a_checkpoint_so_that_they_can_be_deleted(tmp_path: Path) -> None:
+def test_large_observations_trigger_checkpoint(tmp_path: Path) -> None:
     appender = JournalAppender(tmp_path / "a.journal", a_run())
     stream = ObservationStream()
-    wanted = []
+    checkpoint_flags = []
     for _checkpoint in range(2):
         for _half in range(2):
             appender.record(stream.frame(padding=CHECKPOINT_BYTES // 2))
-            wanted.append(appender.wants_checkpoint)
+            checkpoint_flags.append(appender.wants_checkpoint)
         appender.put_checkpoint(stream.checkpoint())
-    assert wanted == [False, True, False, True]
+    assert checkpoint_flags == [False, True, False, True]

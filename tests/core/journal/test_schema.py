@@ -21,7 +21,7 @@ from tests.support.systems import assert_mode
 EARLIER: Final = Path(__file__).parents[2] / "fixtures" / "journals" / "version_2.journal"
 
 
-def test_file_of_an_earlier_format_gets_one_message_and_is_unchanged(tmp_path: Path) -> None:
+def test_older_format_is_refused_unchanged(tmp_path: Path) -> None:
     path = Path(shutil.copy(EARLIER, tmp_path))
     message = r"an earlier version of this program wrote it \(format 2, .*Open it with the program that wrote it"
     with pytest.raises(RecordingError, match=message):
@@ -31,7 +31,7 @@ def test_file_of_an_earlier_format_gets_one_message_and_is_unchanged(tmp_path: P
     assert path.read_bytes() == EARLIER.read_bytes()
 
 
-async def test_journal_of_an_earlier_format_is_kept_and_a_new_one_is_recorded(tmp_path: Path) -> None:
+async def test_older_journal_is_kept_and_new_one_started(tmp_path: Path) -> None:
     path = Path(shutil.copy(EARLIER, tmp_path))
     async with recording(JournalAppender(path, a_run())) as live:
         live.record(*live.stream.frames(10))
@@ -105,8 +105,8 @@ def test_file_that_is_set_aside_replaces_nothing(tmp_path: Path) -> None:
         Path(f"{path}-wal").write_text(f"log {number}")
         aside.append(set_aside(path, "damaged"))
         assert not path.exists()
-    assert [found.read_text("utf-8") for found in aside] == [f"file {number}" for number in range(5)]
-    assert [Path(f"{found}-wal").read_text("utf-8") for found in aside] == [f"log {number}" for number in range(5)]
+    assert [backup.read_text("utf-8") for backup in aside] == [f"file {number}" for number in range(5)]
+    assert [Path(f"{backup}-wal").read_text("utf-8") for backup in aside] == [f"log {number}" for number in range(5)]
 
 
 async def test_missing_fts5_is_named_and_no_file_is_changed(tmp_path: Path, request: pytest.FixtureRequest) -> None:

@@ -50,10 +50,10 @@ def test_each_column_is_documented(table: str, column: str) -> None:
 
 
 def test_each_documented_column_exists() -> None:
-    known = {column for _table, column in tables()}
+    columns = {column for _table, column in tables()}
     about_tables = DOCUMENT.split("## Tables")[1]
-    named = re.findall(r"^\| (`\w+`(?:, `\w+`)*) \|", about_tables, re.MULTILINE)
-    assert {name for cell in named for name in re.findall(r"`(\w+)`", cell)} == known
+    documented_columns = re.findall(r"^\| (`\w+`(?:, `\w+`)*) \|", about_tables, re.MULTILINE)
+    assert {name for cell in documented_columns for name in re.findall(r"`(\w+)`", cell)} == columns
 
 
 @pytest.mark.slow
@@ -83,12 +83,12 @@ def test_each_documented_query_returns_rows(recording: Path, example: str) -> No
 
 @pytest.mark.parametrize("program", PROGRAMS, ids=range(len(PROGRAMS)))
 def test_each_documented_program_prints_lines_without_none(recording: Path, program: str) -> None:
-    found = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-c", program.replace("some.helios", recording.name)],
         cwd=recording.parent,
         capture_output=True,
         text=True,
         check=True,
     )
-    assert found.stdout
-    assert "None" not in found.stdout
+    assert process.stdout
+    assert "None" not in process.stdout

@@ -125,11 +125,11 @@ class _JournalMachine(RuleBasedStateMachine):
         steps = 0
         while retention.step(self.connection) and steps < most_steps:
             steps += 1
-        gone = set(before) - set(self.seqs())
+        deleted_seqs = set(before) - set(self.seqs())
         gone_events = events_before - self.event_ids()
-        self.gone |= gone
+        self.gone |= deleted_seqs
         self.gone_events |= gone_events
-        for seq in gone:
+        for seq in deleted_seqs:
             self.check_may_go(self.expected[seq - 1].received_ns, age_s)
         for number in gone_events:
             self.check_may_go(self.stream.events[number].at_ns, age_s)
@@ -152,11 +152,9 @@ class _JournalMachine(RuleBasedStateMachine):
     @invariant()
     def what_went_in_comes_out(self) -> None:
         with JournalReader(self.path) as reader:
-            found = list(reader.observations())
-            assert [seq for seq, _ in found] == [
-                seq for seq in range(1, len(self.expected) + 1) if seq not in self.gone
-            ]
-            assert [item for _, item in found] == [self.expected[seq - 1] for seq, _ in found]
+            rows = list(reader.observations())
+            assert [seq for seq, _ in rows] == [seq for seq in range(1, len(self.expected) + 1) if seq not in self.gone]
+            assert [item for _, item in rows] == [self.expected[seq - 1] for seq, _ in rows]
             assert all(gap in self.gaps for gap in reader.gaps())
         check_headers(self.connection)
 

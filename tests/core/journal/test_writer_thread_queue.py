@@ -1,4 +1,4 @@
-"""The queue between the event loop and the writer thread: limited, in order, and with a gap for what it dropped."""
+"""The bounded FIFO queue between the event loop and the writer thread, which records dropped items as a gap."""
 
 import threading
 
@@ -33,18 +33,18 @@ def test_full_queue_counts_dropped_observations_as_a_gap() -> None:
     stream = ObservationStream()
     queue.reason = "disk full"
     fits = put(queue, stream, 30)
-    kept = fits.index(False)
-    assert fits == [True] * kept + [False] * (30 - kept)
-    assert queue.lost == 30 - kept
-    assert queue.waiting == kept
+    kept_count = fits.index(False)
+    assert fits == [True] * kept_count + [False] * (30 - kept_count)
+    assert queue.lost == 30 - kept_count
+    assert queue.waiting == kept_count
     queue.reason = "another"  # the gap keeps the reason of its start
-    assert len(queue.pop(100)) == kept
+    assert len(queue.pop(100)) == kept_count
     assert put(queue, stream, 1) == [False]  # it is not written yet
     queue.mark_written()
     assert queue.waiting == 0
     assert put(queue, stream, 1) == [True]
-    seen = [observation.observation for observation in stream.seen]
-    gap = RecordingGap(seen[kept].received_ns, seen[31].received_ns, "disk full", 31 - kept)
+    observations = [observation.observation for observation in stream.seen]
+    gap = RecordingGap(observations[kept_count].received_ns, observations[31].received_ns, "disk full", 31 - kept_count)
     assert queue.pop(100) == [gap, stream.seen[31]]
 
 
@@ -62,34 +62,34 @@ def test_last_gap_is_added_once() -> None:
 def test_queue_is_thread_safe() -> None:
     queue = WriteQueue()
     stream = ObservationStream()
-    seen = stream.frames(20_000)
-    taken: list[Item] = []
+    observations = stream.frames(20_000)
+    popped_items: list[Item] = []
 
     def take() -> None:
-        while len(taken) < len(seen):
+        while len(popped_items) < len(observations):
             assert queue.wait(60)
             batch = queue.pop(97)
-            taken.extend(batch)
+            popped_items.extend(batch)
             queue.mark_written()
 
     thread = threading.Thread(target=take)
     thread.start()
-    for at in range(0, len(seen), 50):
-        queue.put(seen[at : at + 50])
+    for at in range(0, len(observations), 50):
+        queue.put(observations[at : at + 50])
     thread.join(60)
-    assert taken == seen
+    assert popped_items == observations
     assert queue.waiting == 0
 
 
 def test_queue_keeps_as_many_observations_as_fit() -> None:
     queue = WriteQueue(max_bytes=10 * (2 * ITEM_BYTES + 200))
     stream = ObservationStream()
-    seen = stream.frames(30)
-    queue.put(seen)
-    taken = queue.pop(100)
-    assert taken == seen[: len(taken)]
-    assert len(taken) >= 10
-    assert queue.lost == 30 - len(taken)
+    observations = stream.frames(30)
+    queue.put(observations)
+    popped_items = queue.pop(100)
+    assert popped_items == observations[: len(popped_items)]
+    assert len(popped_items) >= 10
+    assert queue.lost == 30 - len(popped_items)
     assert queue.is_dropping is True
 
 

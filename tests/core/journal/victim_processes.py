@@ -1,4 +1,4 @@
-"""Starts the processes that a test kills while they write a journal."""
+"""Launcher for the journal-writing processes that tests kill."""
 
 import os
 import signal
@@ -30,9 +30,9 @@ class _Victims:
         is_killed = False
         kill_at = None
         puts: list[int] = []
-        written = 0
-        for words in self._lines():
-            match words:
+        written_count = 0
+        for fields in self._lines():
+            match fields:
                 case ["pid", number]:
                     pid = int(number)
                 case ["opened", how]:
@@ -41,7 +41,7 @@ class _Victims:
                 case ["put", seen]:
                     puts.append(int(seen))
                 case ["written", seen]:
-                    written = max(written, int(seen))
+                    written_count = max(written_count, int(seen))
                 case ["ended"]:
                     break
             if pid and not is_killed and kill_at is not None and time.monotonic() >= kill_at:
@@ -50,7 +50,7 @@ class _Victims:
         assert is_killed
         long_ago = puts[-SECOND_TURNS] if len(puts) >= SECOND_TURNS else 0
         # Between its last line and its end, the process records some more.
-        return max(written, long_ago), puts[-1] + 2_000 if puts else 2_000
+        return max(written_count, long_ago), puts[-1] + 2_000 if puts else 2_000
 
     def _lines(self) -> Iterator[list[str]]:
         assert self.process.stdout is not None

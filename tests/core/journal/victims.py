@@ -1,4 +1,4 @@
-"""Starts processes that record and can be killed. Each line on standard input is the path of a journal.
+"""Spawn recorder processes for tests to kill. Each line on standard input is a journal path.
 
 For each, a new process opens the journal and records until it is killed, about as fast as a busy monitor, with bursts.
 Its lines on standard output say what must be in the file:
@@ -24,9 +24,9 @@ from helios_desktop.core.journal.writer_thread import RunInfo
 from tests.core.journal.stream import FOLD, ObservationStream
 
 
-def say(*words: object) -> None:
+def say(*fields: object) -> None:
     """Write a whole line. It is short enough that a pipe does not split it."""
-    os.write(sys.stdout.fileno(), (" ".join(map(str, words)) + "\n").encode())
+    os.write(sys.stdout.fileno(), (" ".join(map(str, fields)) + "\n").encode())
 
 
 async def record(path: Path, rng: Random) -> None:
@@ -34,7 +34,7 @@ async def record(path: Path, rng: Random) -> None:
     appender = JournalAppender(path, RunInfo(time.time_ns(), "victim", FOLD))
     say("opened", (await appender.open()).name)
     stream = ObservationStream(appender.first_event, appender.started_ns)
-    written = appender.status.last_event
+    written_count = appender.status.last_event
     first = appender.first_event
     while True:
         # Each observation reports one event, so that both counts are equal.
@@ -43,9 +43,9 @@ async def record(path: Path, rng: Random) -> None:
             if appender.wants_checkpoint:
                 appender.put_checkpoint(stream.checkpoint())
         say("put", len(stream.seen))
-        if appender.status.last_event != written:
-            written = appender.status.last_event
-            say("written", written - first + 1)
+        if appender.status.last_event != written_count:
+            written_count = appender.status.last_event
+            say("written", written_count - first + 1)
         await asyncio.sleep(0.005)
 
 

@@ -1,4 +1,4 @@
-"""A cluster and a time for the tests of the monitor."""
+"""Constants shared by the monitor tests."""
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.sources.address_parser import parse_address

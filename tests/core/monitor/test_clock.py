@@ -1,4 +1,4 @@
-"""This machine's clock is set while a cluster is watched and recorded."""
+"""System clock changes while a cluster is being monitored and recorded."""
 
 import asyncio
 import json
@@ -80,10 +80,10 @@ class MonitorWithClock:
 
 @pytest.fixture
 async def appender(tmp_path: Path) -> AsyncIterator[JournalAppender]:
-    made = JournalAppender(tmp_path / "a.journal", RunInfo(START_NS, "test", FOLD_VERSION))
-    assert await made.open() is OpenResult.RECORDING
-    yield made
-    await made.close()
+    journal_appender = JournalAppender(tmp_path / "a.journal", RunInfo(START_NS, "test", FOLD_VERSION))
+    assert await journal_appender.open() is OpenResult.RECORDING
+    yield journal_appender
+    await journal_appender.close()
 
 
 @pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
@@ -98,8 +98,8 @@ async def test_times_follow_a_clock_change_and_ages_stay(by_ns: int) -> None:
     machine.clock_error_ns = by_ns
     machine.run(10)
     assert machine.types() == ["leader_change", "clock_changed"]
-    (changed,) = (event for event in machine.events if event.body == ClockChange(by_ns))
-    assert changed.at_ns == START_NS + 11 * NS + by_ns
+    (clock_event,) = (event for event in machine.events if event.body == ClockChange(by_ns))
+    assert clock_event.at_ns == START_NS + 11 * NS + by_ns
     assert monitor.now_ns() == monitor.state.now_ns == START_NS + 20 * NS + by_ns
     assert monitor.state.leaderships[-1].since_ns == START_NS + NS + by_ns, "it has been the leader for 19 s"
     assert monitor.state.observers["node1"].connection.token_expires_at_ns == START_NS + 3_600 * NS + by_ns
@@ -131,7 +131,7 @@ async def test_slow_correction_by_ntp_is_followed_without_an_event() -> None:
     assert times == sorted(times)
 
 
-async def test_sleep_of_the_machine_is_no_clock_change() -> None:
+async def test_suspend_is_not_clock_change() -> None:
     machine = MonitorWithClock()
     machine.run(2)
     machine.steady_ns += HOURS_NS  # it continues during sleep, as does the wall clock
@@ -162,7 +162,7 @@ async def test_recording_continues_after_a_clock_change(appender: JournalAppende
         state = position_at(reader, reader.seq_at(at_ns)).projection.state
         assert state.now_ns == at_ns
         assert state.leaderships[-1].since_ns == START_NS + NS + by_ns
-    saved = await asyncio.to_thread(save, appender.path, appender.path.with_name("b.helios"), 0)
-    assert saved.gaps == ()
-    assert saved.last_ns == START_NS + 20 * NS + by_ns
+    result = await asyncio.to_thread(save, appender.path, appender.path.with_name("b.helios"), 0)
+    assert result.gaps == ()
+    assert result.last_ns == START_NS + 20 * NS + by_ns
     assert LeaderChange(None, "node1", 5) in [event.body for event in machine.events]

@@ -1,4 +1,4 @@
-"""The test of a whole cluster sends a refused password only once."""
+"""A cluster-wide connection check sends a rejected password only once."""
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause

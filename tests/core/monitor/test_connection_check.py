@@ -1,4 +1,4 @@
-"""`check` with the stub of the real gateway in each of its modes, with our own gateway, and with a closed port."""
+"""Connection checks against the Go gateway stub in each mode, the embedded gateway and a closed port."""
 
 import asyncio
 import base64
@@ -103,7 +103,7 @@ async def test_healthy_go_gateway_passes_every_step(gateway: FakeGoGateway) -> N
 
 
 @pytest.mark.slow
-async def test_server_that_knows_only_the_guide_passes_every_step() -> None:
+async def test_documented_protocol_passes_every_step() -> None:
     async with spec_server.spec_server() as server:
         results = await checked(server.url)
     assert outcomes(results) == ".s....n.", "its clock stands still in 2024"
@@ -114,8 +114,8 @@ async def test_server_that_knows_only_the_guide_passes_every_step() -> None:
 
 @pytest.mark.slow
 async def test_own_gateway_is_recognised() -> None:
-    async with embedded_gateway(seed=7) as own:
-        results = await checked(own.url, Credentials(own.username, own.password))
+    async with embedded_gateway(seed=7) as gateway:
+        results = await checked(gateway.url, Credentials(gateway.username, gateway.password))
     assert outcomes(results) == ".s......"
     assert "and numbered" in results[CheckStep.DIALECT].text
 
@@ -123,8 +123,8 @@ async def test_own_gateway_is_recognised() -> None:
 @pytest.mark.slow
 async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(SimulatedCluster, "admin", None)  # as in front of a real cluster
-    async with embedded_gateway(seed=7) as own:
-        results = await checked(own.url, Credentials(own.username, own.password))
+    async with embedded_gateway(seed=7) as gateway:
+        results = await checked(gateway.url, Credentials(gateway.username, gateway.password))
     assert outcomes(results) == ".s......"
 
 
@@ -168,7 +168,7 @@ async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: FakeGoG
 
 
 @pytest.mark.parametrize("mode", [Mode.RAFT_OFF, Mode.RAFT_DISABLED])
-async def test_disabled_raft_is_reported_without_waiting_for_the_timeout(mode: Mode) -> None:
+async def test_disabled_raft_is_reported_immediately(mode: Mode) -> None:
     async with FakeGoGateway(mode=mode) as gateway:
         results = await checked(gateway.url)
     assert outcomes(results) == ".s..Fsss"
@@ -310,9 +310,9 @@ async def test_cancelled_check_leaves_no_connection_open(mode: Mode) -> None:
 
 
 async def test_connection_refused_skips_the_other_steps() -> None:
-    with socket.socket() as unused:
-        unused.bind(("127.0.0.1", 0))
-        results = await checked(f"127.0.0.1:{unused.getsockname()[1]}")
+    with socket.socket() as unused_socket:
+        unused_socket.bind(("127.0.0.1", 0))
+        results = await checked(f"127.0.0.1:{unused_socket.getsockname()[1]}")
     assert outcomes(results) == "Fsssssss"
     assert results[CheckStep.ADDRESS].cause is Cause.REFUSED
     assert all("“Address” failed" in results[step].text for step in CHECK_PLAN[1:])

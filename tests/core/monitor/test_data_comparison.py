@@ -1,4 +1,4 @@
-"""What the user reads after the data of the members was compared."""
+"""Results and incidents from comparing the members' data hashes."""
 
 import json
 from collections.abc import Sequence
@@ -32,10 +32,10 @@ class HashingMember:
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
         """Observe the next hash."""
-        found = next(self._hashes)
-        if found is None:
+        result = next(self._hashes)
+        if result is None:
             raise CallError(Failure(Cause.TIMEOUT, "timed out"))
-        response = {"hash": found[0], "compact_revision": str(found[1])}
+        response = {"hash": result[0], "compact_revision": str(result[1])}
         text = json.dumps({"revision": revision, "comparison": comparison, "response": response})
         self._cluster.respond(self._name, DATA_HASH, text)
 
@@ -43,7 +43,9 @@ class HashingMember:
 async def compare(cluster: FakeEtcdCluster, **hashes: Sequence[tuple[int, int] | None]) -> str:
     """Return what the user reads after a comparison of members with these hashes."""
     cluster.run(6)
-    sessions: dict[str, Any] = {name: HashingMember(cluster, name, own) for name, own in hashes.items()}
+    sessions: dict[str, Any] = {
+        name: HashingMember(cluster, name, member_hashes) for name, member_hashes in hashes.items()
+    }
     result = await compare_data(sessions, lambda: cluster.state)
     cluster.run(1)
     return " ".join(result.lines)
@@ -61,20 +63,22 @@ async def test_compaction_between_two_hashes_is_no_difference() -> None:
     assert cluster.incidents == []
 
 
-@pytest.mark.parametrize("compacted", [1, 8])
-@pytest.mark.parametrize(("applied", "differs"), [(20, True), (17, False), (0, False)])
-async def test_lower_revision_is_a_difference_unless_it_is_lag(applied: int, differs: bool, compacted: int) -> None:
+@pytest.mark.parametrize("compact_revision", [1, 8])
+@pytest.mark.parametrize(("applied_index", "differs"), [(20, True), (17, False), (0, False)])
+async def test_lower_revision_is_a_difference_unless_it_is_lag(
+    applied_index: int, differs: bool, compact_revision: int
+) -> None:
     cluster = idle_cluster(3)
     cluster.run(6)
-    sessions: dict[str, Any] = {name: HashingMember(cluster, name, [(5, compacted)]) for name in "ab"}
+    sessions: dict[str, Any] = {name: HashingMember(cluster, name, [(5, compact_revision)]) for name in "ab"}
     sessions["c"] = HashingMember(cluster, "c", [(5, 1)])
-    sessions["c"].position = DataPosition(7, 20, applied)
+    sessions["c"].position = DataPosition(7, 20, applied_index)
     result = await compare_data(sessions, lambda: cluster.state)
     assert result.lines[0].startswith("The data differs: c has applied") is differs
-    assert result.is_same is (compacted == 1 and not differs)
+    assert result.is_same is (compact_revision == 1 and not differs)
 
 
-async def test_one_hash_is_no_result_even_after_an_earlier_comparison_at_that_revision() -> None:
+async def test_single_hash_ignores_earlier_comparison() -> None:
     cluster = idle_cluster(3)
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
     assert await compare(cluster, a=[(5, 1)], b=[None]) == (
@@ -91,7 +95,7 @@ async def test_difference_that_is_not_confirmed_is_no_incident() -> None:
     assert cluster.incidents == []
 
 
-async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() -> None:
+async def test_confirmed_difference_persists_until_match() -> None:
     cluster = idle_cluster(3)
     message = await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1)])
     assert message.index("Back up") < message.index("replace c")
@@ -103,7 +107,7 @@ async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() 
     assert cluster.state.health.level == Health.HEALTHY
 
 
-async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_be_deleted() -> None:
+async def test_no_majority_is_critical_without_delete_advice() -> None:
     cluster = idle_cluster(2)
     assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
     assert cluster.state.health.headline == "Data differs within the cluster"

@@ -84,7 +84,7 @@ class Play:
         return self
 
 
-def test_first_status_establishes_connection_and_later_errors_do_not_count() -> None:
+def test_errors_after_first_status_are_ignored() -> None:
     play = Play().phase(Phase.SYNCING).phase(Phase.LIVE).frame(STATUS)
     play.phase(Phase.BACKOFF, Cause.REFUSED).phase(Phase.REJECTED, Cause.NOT_ADMIN)
     assert play.connection.is_established

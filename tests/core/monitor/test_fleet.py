@@ -17,9 +17,9 @@ from helios_desktop.demo.fault_client import DemoClient
 from tests.support.waiting import until
 
 
-def config_of(host: str, *, saved_id: str = "", typed: str = "pw") -> ClusterConfig:
+def config_of(host: str, *, saved_id: str = "", user_input: str = "pw") -> ClusterConfig:
     address = parse_address(f"https://{host}.example.com")
-    return ClusterConfig(saved_id or host, (address,), Credentials("ops", typed), saved_id=saved_id)
+    return ClusterConfig(saved_id or host, (address,), Credentials("ops", user_input), saved_id=saved_id)
 
 
 class FleetWithoutNetwork:
@@ -70,10 +70,10 @@ class FleetWithoutNetwork:
 
 @pytest.fixture
 async def driver() -> AsyncIterator[FleetWithoutNetwork]:
-    made = FleetWithoutNetwork()
-    yield made
-    made.may_end.set()
-    await made.fleet.end()
+    fleet_driver = FleetWithoutNetwork()
+    yield fleet_driver
+    fleet_driver.may_end.set()
+    await fleet_driver.fleet.end()
 
 
 async def test_every_opened_cluster_stays_live(driver: FleetWithoutNetwork) -> None:
@@ -88,10 +88,10 @@ async def test_every_opened_cluster_stays_live(driver: FleetWithoutNetwork) -> N
 async def test_opening_a_cluster_again_returns_the_open_one(driver: FleetWithoutNetwork) -> None:
     config = config_of("a", saved_id="prod")
     first = await driver.fleet.open(config)
-    watched = first.monitor
+    monitor = first.monitor
     # The login path is learnt while connecting, and does not count as a different setting.
     assert await driver.fleet.open(replace(config, login_path="/api/v1/auth/login")) is first
-    assert first.monitor is watched
+    assert first.monitor is monitor
     assert driver.events == ["begin prod"]
 
 
@@ -104,40 +104,40 @@ async def test_opening_a_cluster_concurrently_returns_the_same_one(driver: Fleet
     assert driver.events == ["begin a", "serve", "begin demo"]
 
 
-async def test_new_password_restarts_the_monitor_when_the_journal_is_free(driver: FleetWithoutNetwork) -> None:
-    opened = await driver.fleet.open(config_of("a"))
+async def test_new_password_restarts_once_journal_is_free(driver: FleetWithoutNetwork) -> None:
+    cluster = await driver.fleet.open(config_of("a"))
     driver.is_slow = True
-    again = asyncio.create_task(driver.fleet.open(config_of("a", typed="new")))
+    reopen_task = asyncio.create_task(driver.fleet.open(config_of("a", user_input="new")))
     for _turn in range(5):
         await asyncio.sleep(0)
     assert driver.events == ["begin a"]
     driver.may_end.set()
-    assert await again is opened
+    assert await reopen_task is cluster
     assert driver.events == ["begin a", "end a", "begin a"]
-    assert opened.monitor is not None
-    assert opened.monitor.config.credentials.password == "new"
-    assert driver.fleet.opened == (opened,)
+    assert cluster.monitor is not None
+    assert cluster.monitor.config.credentials.password == "new"
+    assert driver.fleet.opened == (cluster,)
 
 
 async def test_closed_cluster_is_removed_immediately(driver: FleetWithoutNetwork) -> None:
-    gone = await driver.fleet.open(config_of("a"))
-    kept = await driver.fleet.open(config_of("b"))
+    closed_cluster = await driver.fleet.open(config_of("a"))
+    other_cluster = await driver.fleet.open(config_of("b"))
     driver.is_slow = True
-    closing = asyncio.create_task(driver.fleet.close(gone))
+    closing = asyncio.create_task(driver.fleet.close(closed_cluster))
     await asyncio.sleep(0)
-    assert driver.fleet.opened == (kept,)
+    assert driver.fleet.opened == (other_cluster,)
     assert not closing.done()
-    reopened = asyncio.create_task(driver.fleet.open(config_of("a")))
+    reopen_task = asyncio.create_task(driver.fleet.open(config_of("a")))
     await asyncio.sleep(0)
     driver.may_end.set()
     await closing
-    assert await reopened is not gone
+    assert await reopen_task is not closed_cluster
     assert driver.events == ["begin a", "begin b", "end a", "begin a"]
 
 
 async def test_error_in_one_cluster_does_not_affect_others(driver: FleetWithoutNetwork) -> None:
     errors: list[str] = []
-    asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(str(about["exception"])))
+    asyncio.get_running_loop().set_exception_handler(lambda _loop, context: errors.append(str(context["exception"])))
     bad = await driver.fleet.open(config_of("bad"))
     good = await driver.fleet.open(config_of("good"))
     last = bad.monitor
@@ -178,11 +178,11 @@ async def test_demo_that_cannot_be_served_can_be_retried(driver: FleetWithoutNet
     assert (await driver.fleet.open_demo()).monitor is not None
 
 
-async def test_cluster_without_data_has_a_sentence(driver: FleetWithoutNetwork) -> None:
+async def test_cluster_without_data_has_message(driver: FleetWithoutNetwork) -> None:
     driver.silent.add("a")
-    opened = await driver.fleet.open(config_of("a"))
-    assert opened.monitor is None
-    assert opened.message == "Another window watches it."
+    cluster = await driver.fleet.open(config_of("a"))
+    assert cluster.monitor is None
+    assert cluster.message == "Another window watches it."
 
 
 async def test_cancelled_caller_leaves_the_cluster_open(driver: FleetWithoutNetwork) -> None:
@@ -190,23 +190,23 @@ async def test_cancelled_caller_leaves_the_cluster_open(driver: FleetWithoutNetw
     await asyncio.sleep(0)
     asking.cancel()
     await asyncio.wait({asking})
-    (opened,) = driver.fleet.opened
+    (cluster,) = driver.fleet.opened
     async with asyncio.timeout(60):
-        await opened.is_ready.wait()
-    assert opened.monitor is not None
+        await cluster.is_ready.wait()
+    assert cluster.monitor is not None
 
 
 async def test_listeners_are_called_until_they_stop(driver: FleetWithoutNetwork) -> None:
-    seen: list[tuple[OpenCluster, ...]] = []
-    stop = driver.fleet.listen(lambda: seen.append(driver.fleet.opened))
-    opened = await driver.fleet.open(config_of("a"))
-    await driver.fleet.close(opened)
-    assert seen[0] == (opened,)
-    assert seen[-1] == ()
+    snapshots: list[tuple[OpenCluster, ...]] = []
+    stop = driver.fleet.listen(lambda: snapshots.append(driver.fleet.opened))
+    cluster = await driver.fleet.open(config_of("a"))
+    await driver.fleet.close(cluster)
+    assert snapshots[0] == (cluster,)
+    assert snapshots[-1] == ()
     stop()
-    count = len(seen)
+    count = len(snapshots)
     await driver.fleet.open(config_of("a"))
-    assert len(seen) == count
+    assert len(snapshots) == count
 
 
 async def test_end_stops_all_clusters(driver: FleetWithoutNetwork) -> None:
@@ -219,9 +219,9 @@ async def test_end_stops_all_clusters(driver: FleetWithoutNetwork) -> None:
 
 
 async def test_end_lets_a_closed_cluster_finish_its_recording(driver: FleetWithoutNetwork) -> None:
-    opened = await driver.fleet.open(config_of("a"))
+    cluster = await driver.fleet.open(config_of("a"))
     driver.is_slow = True
-    closing = asyncio.create_task(driver.fleet.close(opened))
+    closing = asyncio.create_task(driver.fleet.close(cluster))
     await driver.is_ending.wait()
     ending = asyncio.create_task(driver.fleet.end())
     await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""Which history a cluster continues, what a new run says about the time in between, and retention."""
+"""Journal selection for a cluster, changes between runs, and retention of closed journals."""
 
 import asyncio
 import os
@@ -89,17 +89,17 @@ async def test_history_is_found(tmp_path: Path, addresses: str, saved_id: str, e
     assert choose_history(parse_key([addresses], saved_id), default).path.stem == expected
 
 
-def describe(path: Path, **about: str) -> None:
+def describe(path: Path, **metadata: str) -> None:
     with closing(sqlite3.connect(path)) as connection, connection:
-        connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", about.items())
+        connection.executemany("INSERT OR REPLACE INTO meta VALUES (?, ?)", metadata.items())
 
 
 def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
     at_ns = NOW_S * NS
-    seen = LastSeen(at_ns - DAY_S * NS, NODES, "node1", 5, 1_000, {"node1": at_ns - 90 * 3_600 * NS})
+    last_seen = LastSeen(at_ns - DAY_S * NS, NODES, "node1", 5, 1_000, {"node1": at_ns - 90 * 3_600 * NS})
     texts = message_text("status", EXAMPLES["status"] | status), message_text("uptime", {"current_uptime": uptime})
     return [
-        first_tick(at_ns, seen),
+        first_tick(at_ns, last_seen),
         connection_observation("a", 1, at_ns, ConnectionChange(Phase.LIVE)),
         *(Observation("a", 1, at_ns, Kind.FRAME, text) for text in texts),
         *(tick(at_ns + second * NS) for second in range(1, 7)),
@@ -141,13 +141,13 @@ def test_changes_since_the_last_run_get_rows(observations: list[Observation], ex
     assert [row.text.replace("\xa0", " ") for row in rows if row.type != "start"] == expected
 
 
-def test_run_that_never_connects_passes_on_what_was_seen() -> None:
-    seen = LastSeen(1, NODES, "node1", 5)
-    assert last_seen_in(apply_observation(ClusterState(), first_tick(NS, seen))[0]) == seen
+def test_unconnected_run_preserves_last_seen() -> None:
+    last_seen = LastSeen(1, NODES, "node1", 5)
+    assert last_seen_in(apply_observation(ClusterState(), first_tick(NS, last_seen))[0]) == last_seen
 
 
 @pytest.mark.slow
-async def test_retention_covers_closed_histories_once_the_date_is_confirmed(tmp_path: Path) -> None:
+async def test_closed_journals_expire_once_date_is_confirmed(tmp_path: Path) -> None:
     old_s = NOW_S - 10 * DAY_S
     aside = "old-damaged-20261229T101010"
     for name in ("old", "noted", "open", "mixed", aside):
@@ -193,14 +193,14 @@ async def test_commands_read_the_history_of_a_cluster_that_is_down(
     assert (tmp_path / "night.csv").read_text("utf-8").count("reported an error") == 1
 
 
-def test_partitioned_old_leader_that_answers_first_is_no_other_cluster() -> None:
+def test_partitioned_old_leader_is_same_cluster() -> None:
     observations = next_morning(node_id="node2", leader="node2", peers=["node1", "node3"], term=4, commit_index=900)
     observations[4:4] = (replace(observation, observer="b") for observation in next_morning()[1:3])
     assert "cluster_reset" not in [row.type for row in rows_of(followed(observations))]
 
 
 @pytest.mark.slow
-async def test_neither_sleep_nor_a_date_that_servers_deny_confirms_the_date(tmp_path: Path) -> None:
+async def test_sleep_or_server_mismatch_leaves_date_unconfirmed(tmp_path: Path) -> None:
     old = await record(tmp_path / "old.journal", end_s=NOW_S - 365 * DAY_S)
     started_ns = (NOW_S - 2 * 3_600) * NS
     config = ClusterConfig("laptop", parse_addresses("localhost:2"), Credentials())
@@ -222,7 +222,7 @@ async def test_neither_sleep_nor_a_date_that_servers_deny_confirms_the_date(tmp_
 @pytest.mark.slow
 @pytest.mark.parametrize("was_replaced", [False, True])
 @pytest.mark.parametrize("table", ["chunk", "meta"])
-async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
+async def test_damaged_history_is_reported_without_fallback(
     table: str,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
@@ -234,9 +234,9 @@ async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
         monkeypatch.setenv(variable, str(tmp_path))
     SavedClusters().save(SavedCluster(id="p", name="prod", addresses=("localhost:1",), username="admin"))
     await record(journal_folder() / "same-address.journal")
-    zero_page(own := await record(journal_folder() / "profile-p.journal"), table)
+    zero_page(damaged_path := await record(journal_folder() / "profile-p.journal"), table)
     if was_replaced:
-        await record(own)
+        await record(damaged_path)
         assert await run(["info", "prod"], {}) == 0
         assert re.search(r"not read: \S+profile-p-damaged-\w+.journal is damaged", capsys.readouterr().err)
     else:
@@ -246,7 +246,7 @@ async def test_command_names_a_damaged_history_and_reads_no_other_in_its_place(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("table", ["chunk", "event", "event_type", "checkpoint", "event_text_data", "run"])
-async def test_what_is_recorded_after_damage_goes_into_a_new_journal(table: str, tmp_path: Path) -> None:
+async def test_recording_after_damage_uses_new_journal(table: str, tmp_path: Path) -> None:
     await record_days(path := tmp_path / "a.journal", NOW_S - DAY_S, 600, lambda _second: "errors")
     zero_page(path, table)
     await record(path)
@@ -266,7 +266,7 @@ async def test_journal_that_could_never_be_exported_is_not_continued(tmp_path: P
 
 
 @pytest.mark.slow
-async def test_added_address_and_a_date_that_the_server_denies_are_stored(tmp_path: Path) -> None:
+async def test_added_address_and_date_mismatch_are_stored(tmp_path: Path) -> None:
     monitors: list[Monitor] = []
     async with spec_server() as server, asyncio.TaskGroup() as tasks:
         server.has_login = False
@@ -294,7 +294,7 @@ def journals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("name", "intact", "damaged", "later_s", "is_read"),
+    ("name", "intact", "damaged_name", "later_s", "is_read"),
     [
         ("localhost:1", "a", "b", 60, False),
         ("localhost:1", "a", "b", -60, True),
@@ -303,18 +303,18 @@ def journals(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         ("prod", "profile-p", "b", 60, True),
     ],
 )
-async def test_unidentified_journal_is_an_error_only_if_it_can_be_the_latest_history(
+async def test_unidentified_journal_fails_only_if_maybe_latest(
     journals: Path,
     capsys: pytest.CaptureFixture[str],
     *,
     name: str,
     intact: str,
-    damaged: str,
+    damaged_name: str,
     later_s: int,
     is_read: bool,
 ) -> None:
     path = await record(journals / f"{intact}.journal")
-    zero_page(other := shutil.copyfile(path, journals / f"{damaged}.journal"), "meta")
+    zero_page(other := shutil.copyfile(path, journals / f"{damaged_name}.journal"), "meta")
     os.utime(other, (NOW_S + later_s, NOW_S + later_s))
     if is_read:
         assert history_of(name) == path
@@ -325,9 +325,7 @@ async def test_unidentified_journal_is_an_error_only_if_it_can_be_the_latest_his
 
 
 @pytest.mark.slow
-async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_of_another_cluster(
-    journals: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+async def test_command_mentions_only_relevant_older_history(journals: Path, capsys: pytest.CaptureFixture[str]) -> None:
     zero_page(other := await record(journals / "other.journal", "localhost:2"), "chunk")
     os.utime(other, (NOW_S + 60, NOW_S + 60))
     open_journal(empty := journals / "empty.journal").close()
@@ -337,14 +335,14 @@ async def test_command_names_an_older_history_but_neither_an_empty_one_nor_that_
     older = await record(journals / "a.journal", end_s=NOW_S - DAY_S)
     latest = await record(journals / "b.journal")
     assert history_of("localhost:1", UTC) == latest
-    reading, skipped = capsys.readouterr().err.splitlines()
+    reading, skipped_line = capsys.readouterr().err.splitlines()
     assert "reading the history of localhost:1, recorded until 2027-01-15" in reading
-    assert "not read: another history until 2027-01-14" in skipped
-    assert skipped.endswith(str(older))
+    assert "not read: another history until 2027-01-14" in skipped_line
+    assert skipped_line.endswith(str(older))
 
 
 @pytest.mark.slow
-async def test_new_history_takes_the_name_of_neither_a_damaged_one_nor_an_unknown_one(tmp_path: Path) -> None:
+async def test_new_history_skips_damaged_and_unknown_files(tmp_path: Path) -> None:
     zero_page(default := await record(tmp_path / "a.journal", "other:1"), "chunk")
     open_journal(tmp_path / "a_2.journal").close()
     assert choose_history(parse_key(["localhost:1"]), default).path.stem == "a_3"
@@ -359,9 +357,7 @@ async def recording(config: ClusterConfig, folder: Path) -> AsyncIterator[Monito
 
 
 @pytest.mark.parametrize(("saved_id", "name"), [("", "prod"), ("p", "other name")])
-async def test_history_is_renamed_with_its_saved_cluster_but_not_if_opened_by_address(
-    tmp_path: Path, saved_id: str, name: str
-) -> None:
+async def test_history_is_renamed_only_with_saved_cluster(tmp_path: Path, saved_id: str, name: str) -> None:
     addresses = parse_addresses("localhost:1")
     async with recording(ClusterConfig("prod", addresses, Credentials(), saved_id="p"), tmp_path):
         pass
@@ -372,7 +368,7 @@ async def test_history_is_renamed_with_its_saved_cluster_but_not_if_opened_by_ad
     assert history.key.owner == parse_key([], "p").owner
 
 
-async def test_recorder_does_not_continue_the_history_of_a_window(tmp_path: Path) -> None:
+async def test_recorder_does_not_continue_gui_history(tmp_path: Path) -> None:
     await record(tmp_path / "window.journal")
     config = ClusterConfig("prod", parse_addresses("localhost:1"), Credentials(), saved_id="p", is_unattended=True)
     async with recording(config, tmp_path) as monitor:
@@ -380,7 +376,7 @@ async def test_recorder_does_not_continue_the_history_of_a_window(tmp_path: Path
 
 
 @pytest.mark.parametrize(("ahead_days", "differs"), [((9, 9), "yes"), ((9, 0), "")])
-async def test_date_is_in_doubt_only_if_no_server_agrees_with_it(
+async def test_date_is_suspect_only_if_no_server_agrees(
     tmp_path: Path, ahead_days: tuple[int, int], differs: str
 ) -> None:
     async with recording(ClusterConfig("prod", parse_addresses("localhost:1"), Credentials()), tmp_path) as monitor:
@@ -395,7 +391,7 @@ async def test_date_is_in_doubt_only_if_no_server_agrees_with_it(
     assert list_histories(tmp_path)[0].about["clock_differs"] == differs
 
 
-async def test_damaged_history_that_is_opened_by_address_is_replaced_under_its_name(tmp_path: Path) -> None:
+async def test_damaged_history_by_address_is_replaced_in_place(tmp_path: Path) -> None:
     describe(path := await record(tmp_path / "profile-p.journal"), cluster="prod")
     zero_page(path, "chunk")
     async with recording(ClusterConfig("localhost:1", parse_addresses("localhost:1"), Credentials()), tmp_path):

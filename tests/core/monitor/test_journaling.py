@@ -1,4 +1,4 @@
-"""Watching and recording one cluster, also if another process records it."""
+"""Monitoring and recording a cluster, including when another process holds its journal."""
 
 import asyncio
 import os
@@ -42,7 +42,7 @@ async def stop(task: "asyncio.Task[None]") -> None:
 
 
 @pytest.mark.slow
-async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_released(tmp_path: Path) -> None:
+async def test_recording_starts_after_lock_release(tmp_path: Path) -> None:
     messages: list[str] = []
     async with embedded_gateway(seed=4, speed=5) as gateway:
         config = config_of(gateway)
@@ -85,7 +85,7 @@ async def test_each_demo_cluster_has_a_journal_of_its_own(tmp_path: Path) -> Non
     assert len(journals - {None}) == 2
 
 
-def test_journals_of_old_demo_clusters_are_deleted_unless_they_have_notes(tmp_path: Path) -> None:
+def test_old_demo_journals_without_notes_are_deleted(tmp_path: Path) -> None:
     paths = [tmp_path / f"demo-{number}.journal" for number in range(KEPT_DEMOS + 3)]
     for number, path in enumerate(paths):
         open_journal(path).close()

@@ -1,4 +1,4 @@
-"""The members that were found are remembered, and the file with them is not trusted."""
+"""Persistence of discovered members in a file that is treated as untrusted input."""
 
 import json
 from dataclasses import replace
@@ -20,16 +20,16 @@ CONFIG = ClusterConfig("prod", parse_addresses("etcds://a:1"), Credentials())
 IDS = {"cluster_id": "7", "member_id": "2"}
 
 
-def names(known: KnownMembers) -> list[str]:
-    return sorted(map(str, known.addresses()))
+def names(known_members: KnownMembers) -> list[str]:
+    return sorted(map(str, known_members.addresses()))
 
 
 def seen(folder: Path, config: ClusterConfig = CONFIG) -> tuple[KnownMembers, FakeEtcdCluster]:
-    known = KnownMembers(config, folder)
+    known_members = KnownMembers(config, folder)
     cluster = idle_cluster(3)
     cluster.run(2)
-    known.update(cluster.state)
-    return known, cluster
+    known_members.update(cluster.state)
+    return known_members, cluster
 
 
 def with_file(folder: Path, content: str, config: ClusterConfig = CONFIG) -> KnownMembers:
@@ -40,44 +40,44 @@ def with_file(folder: Path, content: str, config: ClusterConfig = CONFIG) -> Kno
 
 
 def test_only_members_that_have_responded_are_remembered(tmp_path: Path) -> None:
-    known = KnownMembers(CONFIG, tmp_path)
+    known_members = KnownMembers(CONFIG, tmp_path)
     cluster = idle_cluster(3)
     cluster.change("c", responds=False)
     cluster.run(2)
-    known.update(cluster.state)
-    assert known.addresses() == {parse_addresses("etcds://b:1")[0]: Identity("7", "2")}
+    known_members.update(cluster.state)
+    assert known_members.addresses() == {parse_addresses("etcds://b:1")[0]: Identity("7", "2")}
 
 
 def test_stopped_member_is_remembered_until_it_is_removed(tmp_path: Path) -> None:
-    known, cluster = seen(tmp_path)
+    known_members, cluster = seen(tmp_path)
     cluster.fail("c")
     cluster.run(5)
-    known.update(cluster.state)
-    assert names(known) == ["etcds://b:1", "etcds://c:1"]
+    known_members.update(cluster.state)
+    assert names(known_members) == ["etcds://b:1", "etcds://c:1"]
     del cluster.members["c"]
     cluster.run(2)
-    known.update(cluster.state)
-    assert names(known) == ["etcds://b:1"]
+    known_members.update(cluster.state)
+    assert names(known_members) == ["etcds://b:1"]
 
 
 def test_outage_forgets_nothing(tmp_path: Path) -> None:
-    known, _cluster = seen(tmp_path)
-    known.update(idle_cluster(3).state)
-    assert len(known.addresses()) == 2
+    known_members, _cluster = seen(tmp_path)
+    known_members.update(idle_cluster(3).state)
+    assert len(known_members.addresses()) == 2
 
 
-def test_members_of_an_earlier_cluster_at_this_address_are_forgotten(tmp_path: Path) -> None:
-    known = with_file(tmp_path, json.dumps({"old:1": IDS | {"cluster_id": "6"}}))
+def test_previous_cluster_members_are_forgotten(tmp_path: Path) -> None:
+    known_members = with_file(tmp_path, json.dumps({"old:1": IDS | {"cluster_id": "6"}}))
     cluster = idle_cluster(2)
     cluster.change("b", responds=False)
     cluster.run(2)
-    known.update(cluster.state)
-    assert names(known) == []
+    known_members.update(cluster.state)
+    assert names(known_members) == []
 
 
-async def test_members_are_saved_for_these_addresses_and_this_user_only(tmp_path: Path) -> None:
-    known, _cluster = seen(tmp_path)
-    async with in_background(known.keep_saved(), "saving"):
+async def test_members_are_scoped_to_addresses_and_user(tmp_path: Path) -> None:
+    known_members, _cluster = seen(tmp_path)
+    async with in_background(known_members.keep_saved(), "saving"):
         await until(lambda: KnownMembers(CONFIG, tmp_path).addresses())
     assert names(KnownMembers(CONFIG, tmp_path)) == ["etcds://b:1", "etcds://c:1"]
     for other in (
@@ -91,8 +91,10 @@ async def test_members_are_saved_for_these_addresses_and_this_user_only(tmp_path
 def test_ssh_addresses_keep_the_user(tmp_path: Path) -> None:
     config = replace(CONFIG, addresses=parse_addresses("ssh://admin@cp1"))
     hostile = ["-oProxyCommand=x", "root@cp3", "a$(id)", "cp1/a;b:1"]
-    known = with_file(tmp_path, json.dumps(dict.fromkeys(["10.0.0.2", "cp1/10.0.0.3:2379", *hostile], IDS)), config)
-    assert names(known) == ["ssh://admin@10.0.0.2", "ssh://admin@cp1/10.0.0.3:2379"]
+    known_members = with_file(
+        tmp_path, json.dumps(dict.fromkeys(["10.0.0.2", "cp1/10.0.0.3:2379", *hostile], IDS)), config
+    )
+    assert names(known_members) == ["ssh://admin@10.0.0.2", "ssh://admin@cp1/10.0.0.3:2379"]
 
 
 @pytest.mark.parametrize(
@@ -106,7 +108,7 @@ def test_ssh_addresses_keep_the_user(tmp_path: Path) -> None:
     ],
     ids=["empty", "nested", "type", "addresses", "many"],
 )
-def test_hostile_file_has_no_members(tmp_path: Path, content: str) -> None:
+def test_malicious_file_yields_no_members(tmp_path: Path, content: str) -> None:
     assert names(with_file(tmp_path, content)) == []
 
 
@@ -119,7 +121,7 @@ def test_root_ignores_a_file_that_another_user_can_change(tmp_path: Path, monkey
 
 
 @pytest.mark.parametrize(
-    ("named", "name", "expected"),
+    ("source", "name", "expected"),
     [
         ("unix:///run/etcd.sock", "10.0.0.2:2379", "etcd://10.0.0.2:2379"),
         ("unixs:///run/etcd.sock", "10.0.0.2:2379", "etcds://10.0.0.2:2379"),
@@ -130,6 +132,6 @@ def test_root_ignores_a_file_that_another_user_can_change(tmp_path: Path, monkey
         ("etcds://b:2379,ssh://cp1", "cp1/10.0.0.3:2379", "ssh://cp1/10.0.0.3:2379"),
     ],
 )
-def test_member_is_recalled_the_way_it_was_reached(tmp_path: Path, named: str, name: str, expected: str) -> None:
-    config = replace(CONFIG, addresses=parse_addresses(named))
+def test_member_is_recalled_the_way_it_was_reached(tmp_path: Path, source: str, name: str, expected: str) -> None:
+    config = replace(CONFIG, addresses=parse_addresses(source))
     assert names(with_file(tmp_path, json.dumps({name: IDS}), config)) == [expected]

@@ -1,4 +1,4 @@
-"""The path of a successful login is saved, and the rest of the file stays."""
+"""Saving a successful login path without changing the rest of the file."""
 
 import random
 from pathlib import Path
@@ -61,7 +61,7 @@ def run(tmp_path: Path) -> SavedClusterMonitor:
     return SavedClusterMonitor(tmp_path)
 
 
-def test_the_login_path_is_saved_and_the_rest_of_the_file_stays(run: SavedClusterMonitor) -> None:
+def test_saving_login_path_preserves_file(run: SavedClusterMonitor) -> None:
     run.log_in(REAL)
     assert run.text == BY_HAND.replace("]\n\n[profiles.dev]", f']\nlogin_path = "{REAL}"\n\n[profiles.dev]')
 
@@ -86,7 +86,7 @@ def test_a_changed_login_path_is_saved(run: SavedClusterMonitor) -> None:
     assert prod.login_path == GUIDE
 
 
-def test_gateways_with_different_login_paths_do_not_rewrite_the_file(run: SavedClusterMonitor) -> None:
+def test_differing_login_paths_do_not_rewrite_file(run: SavedClusterMonitor) -> None:
     run.log_in(REAL)
     before = run.saved_clusters.path.stat()
     for _turn in range(3):

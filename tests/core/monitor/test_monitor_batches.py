@@ -48,31 +48,31 @@ class ObservedMonitor:
 
 
 @pytest.fixture
-def observed() -> ObservedMonitor:
+def harness() -> ObservedMonitor:
     return ObservedMonitor()
 
 
-async def test_frames_are_applied_at_the_end_of_the_event_loop_turn(observed: ObservedMonitor) -> None:
+async def test_frames_are_applied_at_the_end_of_the_event_loop_turn(harness: ObservedMonitor) -> None:
     for _turn in range(3):
-        observed.send_frames(5)
-        assert len(observed.received) == len(observed.sent) - 5
+        harness.send_frames(5)
+        assert len(harness.received) == len(harness.sent) - 5
         await asyncio.sleep(0)
-        assert observed.received == observed.sent
-    assert observed.monitor.state.observers["node1"].traffic.messages == 15
+        assert harness.received == harness.sent
+    assert harness.monitor.state.observers["node1"].traffic.messages == 15
 
 
-async def test_connection_changes_are_applied_immediately_after_earlier_frames(observed: ObservedMonitor) -> None:
-    observed.send_frames(3)
-    observed.send_phase(Phase.LIVE)
-    assert observed.received == observed.sent
-    observed.send_frames(2)
-    observed.send_phase(Phase.BACKOFF)
-    assert observed.received == observed.sent
-    assert observed.monitor.state.observers["node1"].connection.phase is Phase.BACKOFF
+async def test_connection_change_flushes_pending_frames(harness: ObservedMonitor) -> None:
+    harness.send_frames(3)
+    harness.send_phase(Phase.LIVE)
+    assert harness.received == harness.sent
+    harness.send_frames(2)
+    harness.send_phase(Phase.BACKOFF)
+    assert harness.received == harness.sent
+    assert harness.monitor.state.observers["node1"].connection.phase is Phase.BACKOFF
 
 
-async def test_batch_size_is_limited(observed: ObservedMonitor) -> None:
-    observed.send_frames(10 * MAX_BATCH + 1)
-    assert len(observed.received) == 10 * MAX_BATCH
+async def test_batch_size_is_limited(harness: ObservedMonitor) -> None:
+    harness.send_frames(10 * MAX_BATCH + 1)
+    assert len(harness.received) == 10 * MAX_BATCH
     await asyncio.sleep(0)
-    assert observed.received == observed.sent
+    assert harness.received == harness.sent

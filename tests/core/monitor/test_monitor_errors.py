@@ -1,4 +1,4 @@
-"""An exception in a session, in the fold or in a listener: what it stops, and what continues."""
+"""Isolation of exceptions raised by a session, the reducer or a listener."""
 
 import asyncio
 import json
@@ -76,12 +76,12 @@ async def test_new_member_gets_no_session_while_the_monitor_stops(watching: Watc
     assert monitor.state.members.keys() == {"node1", "node2"}
 
 
-async def test_exception_of_a_session_stays_at_its_member(watching: Watching, monkeypatch: pytest.MonkeyPatch) -> None:
-    started: asyncio.Queue[FakeSession] = asyncio.Queue()
+async def test_session_error_is_isolated_to_member(watching: Watching, monkeypatch: pytest.MonkeyPatch) -> None:
+    started_sessions: asyncio.Queue[FakeSession] = asyncio.Queue()
     errors = [ValueError("a secret")]
 
     async def run(session: FakeSession) -> None:
-        started.put_nowait(session)
+        started_sessions.put_nowait(session)
         if errors:
             raise errors.pop()
         await asyncio.Event().wait()
@@ -90,19 +90,17 @@ async def test_exception_of_a_session_stays_at_its_member(watching: Watching, mo
     monkeypatch.setattr("helios_system.tasks.FIRST_PAUSE_S", 0.001)
     monitor, running = await watching(replace(CONFIG, addresses=(*CONFIG.addresses, parse_address("127.0.0.1:8081"))))
     async with asyncio.timeout(60):
-        assert len({await started.get() for _ in range(3)}) == 3
-    (failed,) = monitor.state.observers.values()
-    assert failed.name == "127.0.0.1:8080"
-    assert failed.connection.cause == Cause.INTERNAL_ERROR
-    assert failed.connection.detail == "ValueError"
+        assert len({await started_sessions.get() for _ in range(3)}) == 3
+    (observer,) = monitor.state.observers.values()
+    assert observer.name == "127.0.0.1:8080"
+    assert observer.connection.cause == Cause.INTERNAL_ERROR
+    assert observer.connection.detail == "ValueError"
     running.cancel()
     await asyncio.wait({running})
     assert running.cancelled()
 
 
-async def test_frame_that_breaks_the_fold_stays_at_its_member(
-    watching: Watching, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_reducer_error_is_isolated_to_member(watching: Watching, monkeypatch: pytest.MonkeyPatch) -> None:
     def broken_reducer(state: ClusterState, observation: Observation) -> ReducerResult:
         if observation.text == "odd":
             raise ValueError("a bug")

@@ -1,4 +1,4 @@
-"""No number from a gateway, however large, causes an error in the fold or in a panel."""
+"""Arbitrarily large numbers from a gateway cause no errors in the reducer or the panels."""
 
 import json
 from collections.abc import Iterator
@@ -44,12 +44,12 @@ def test_any_number_in_a_frame_is_accepted(number: int, captures: Path) -> None:
     frames.append(next(raw for raw in captured_frames(captures) if raw.startswith('{"type":"status"')))
     for frame in frames:
         for hostile in with_each_number(json.loads(frame), number):
-            picture = blank_projection(NS)
+            projection = blank_projection(NS)
             for at_s, text in enumerate((frames[0], frame, json.dumps(hostile), frame, json.dumps(hostile)), 1):
-                seen = picture.apply(Observation("gateway", 1, at_s * NS, Kind.FRAME, text))
-                for event in seen.events:
+                record = projection.apply(Observation("gateway", 1, at_s * NS, Kind.FRAME, text))
+                for event in record.events:
                     assert summary(event)
                     event_columns(1, 1, event)
-            picture.apply(tick(9 * NS))
-            assess(picture.state, 9 * NS)
-            assert restore(store(picture.state)) == picture.state
+            projection.apply(tick(9 * NS))
+            assess(projection.state, 9 * NS)
+            assert restore(store(projection.state)) == projection.state

@@ -1,4 +1,4 @@
-"""A cluster whose one address fails is watched through the members that were found before, and no other cluster is."""
+"""Fallback to previously discovered members of the same cluster when the configured address fails."""
 
 import random
 from collections.abc import AsyncIterator, Mapping
@@ -55,7 +55,7 @@ def has_phase(monitor: Monitor, name: str, phase: Phase) -> bool:
         (True, Identity("8", "5"), False),
     ],
 )
-async def test_another_cluster_at_an_earlier_address_is_not_watched_and_gets_no_password(
+async def test_other_cluster_at_old_address_gets_no_password(
     tmp_path: Path, has_users: bool, earlier: Identity, is_watched: bool
 ) -> None:
     async with FakeMember(number=2).serving() as member:
@@ -70,16 +70,16 @@ async def test_another_cluster_at_an_earlier_address_is_not_watched_and_gets_no_
 
 
 @pytest.mark.slow
-async def test_earlier_addresses_are_not_used_if_the_own_one_responds(tmp_path: Path) -> None:
-    async with FakeMember().serving() as own, FakeMember(number=5).serving() as former:
-        config = replace(stopped_cluster(), addresses=(own.endpoint().address,))
+async def test_no_fallback_if_configured_address_responds(tmp_path: Path) -> None:
+    async with FakeMember().serving() as seed_member, FakeMember(number=5).serving() as former:
+        config = replace(stopped_cluster(), addresses=(seed_member.endpoint().address,))
         async with started(config, tmp_path, {name_of(former): Identity("8", "5")}) as monitor:
             await until(lambda: not monitor.knows_members)
     assert former.calls == []
 
 
 @pytest.mark.slow
-async def test_member_that_has_moved_is_watched_at_its_new_address(tmp_path: Path) -> None:
+async def test_moved_member_uses_new_address(tmp_path: Path) -> None:
     async with FakeMember(number=2).serving() as second, FakeMember(number=3).serving() as third:
         second.members, third.members = {3: [third.url]}, {2: [second.url]}
         config = stopped_cluster()

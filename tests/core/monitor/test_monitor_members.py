@@ -18,7 +18,7 @@ def _sessions() -> list[str]:
 
 
 @pytest.mark.slow
-async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() -> None:
+async def test_removed_member_disconnects_until_readded() -> None:
     async with embedded_gateway(seed=4, speed=20) as gateway, monitoring(demo_config(gateway)) as monitor:
         demo = demo_client(gateway)
         three = [f"session node{number}" for number in (1, 2, 3)]
@@ -41,7 +41,7 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
         assert epochs[1] > epochs[0]
 
 
-async def test_one_address_of_a_simulation_shows_the_whole_cluster_whoever_leads() -> None:
+async def test_one_address_discovers_cluster_with_any_leader() -> None:
     async with embedded_gateway(seed=4, speed=10) as gateway:
         credentials = Credentials(gateway.username, gateway.password)
         address = parse_address(gateway.url)

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("checkpoint_every", [20, 200])
-async def test_old_samples_are_dropped_from_memory_once_they_are_recorded(
+async def test_recorded_old_samples_are_evicted(
     checkpoint_every: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.monitor.monitor.RECENT_NS", 10 * NS)

@@ -1,4 +1,4 @@
-"""A monitor recovers from rejections by itself."""
+"""Automatic recovery from rejected connections."""
 
 import random
 import time
@@ -74,7 +74,7 @@ async def test_member_that_seemed_not_to_be_etcd_is_asked_again(tmp_path: Path) 
         await until_phase(monitor, Phase.LIVE)
 
 
-async def test_password_file_is_read_when_it_appears_and_when_it_changes(tmp_path: Path) -> None:
+async def test_password_file_is_reloaded(tmp_path: Path) -> None:
     file = tmp_path / "password"
     async with FakeMember().serving() as member:
         member.has_users, member.login = True, GRPCError(Status.INVALID_ARGUMENT, "authentication failed")
@@ -113,11 +113,13 @@ def config_of(server: SpecServer) -> ClusterConfig:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("status", [200, 400, 401, 403, 404, 502])
-async def test_error_page_from_the_start_is_waited_out_and_is_one_row_and_a_gap(status: int) -> None:
+async def test_initial_error_page_yields_one_row_and_gap(status: int) -> None:
     proxy = Proxy(status)
     context = DerivedRowBuilder(is_recorded=True)
     async with spec_server(proxy.handle) as server, monitoring(config_of(server)) as monitor:
-        await until_state(monitor, lambda state: any(seen.connection.attempt > 2 for seen in state.observers.values()))
+        await until_state(
+            monitor, lambda state: any(observer.connection.attempt > 2 for observer in state.observers.values())
+        )
         proxy.status = 0
         await until_phase(monitor, Phase.LIVE)
     if status in (401, 403):
@@ -142,11 +144,11 @@ async def test_login_that_only_a_web_page_refused_is_tried_again(
         await until_phase(monitor, Phase.LIVE)
 
 
-async def test_refused_upgrade_after_a_login_names_the_proxy_and_its_page() -> None:
+async def test_refused_upgrade_names_proxy_and_page() -> None:
     async with spec_server(Proxy(400, "/ws").handle) as server, monitoring(config_of(server)) as monitor:
         messages = set[str]()
         monitor.listen(
-            lambda *_: messages.update(str(failure_message(seen)) for seen in monitor.state.observers.values())
+            lambda *_: messages.update(str(failure_message(observer)) for observer in monitor.state.observers.values())
         )
         await until(lambda: any("400" in message for message in messages))
     expected = "The WebSocket was refused (400 Bad Request: “Back & soon Bearer …”). A proxy may not pass on"
@@ -174,7 +176,7 @@ async def test_cookie_of_a_load_balancer_is_returned_and_kept_secret() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_reported_back", [False, True])
-async def test_backoff_ends_when_the_leader_reports_the_node_back_or_else_after_a_status_period(
+async def test_backoff_ends_on_node_return_or_status_period(
     monkeypatch: pytest.MonkeyPatch, *, is_reported_back: bool
 ) -> None:
     monkeypatch.setattr(retry, "FIRST_BACKOFF_S", 3_600)
@@ -203,13 +205,13 @@ async def test_backoff_ends_when_the_leader_reports_the_node_back_or_else_after_
             await until_state(monitor, lambda state: state.observers[name].connection.phase is Phase.LIVE)
 
 
-async def test_password_that_one_cluster_refuses_is_still_tried_at_another() -> None:
-    refused = RefusedPasswords()
+async def test_refused_password_is_tried_at_other_cluster() -> None:
+    refused_passwords = RefusedPasswords()
     strict = SmallGateway()
     strict.login_answers.append((401, "Invalid credentials\n"))
     async with served(strict) as first, served(SmallGateway()) as second:
         for address, phase in ((first, Phase.REJECTED), (second, Phase.LIVE)):
             config = ClusterConfig("unsaved", (address,), Credentials(USERNAME, PASSWORD))
-            monitor = Monitor(config, now_ns=time.time_ns, rng=random.Random(1), refused=refused)
+            monitor = Monitor(config, now_ns=time.time_ns, rng=random.Random(1), refused=refused_passwords)
             async with in_background(monitor.run(), "monitor"):
                 await until_phase(monitor, phase)

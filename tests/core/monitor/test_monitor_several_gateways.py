@@ -1,4 +1,4 @@
-"""Connects to several gateways of one cluster, and polls those that send nothing."""
+"""Monitoring a cluster through several gateways."""
 
 from collections.abc import AsyncIterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
@@ -57,7 +57,7 @@ async def test_three_gateways_are_merged_and_one_can_stop() -> None:
 
 
 @pytest.mark.slow
-async def test_absent_gateway_is_retried_before_its_backoff_ends_while_others_report(
+async def test_absent_gateway_retried_early_while_others_report(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(retry, "FIRST_BACKOFF_S", 3_600)

@@ -39,7 +39,7 @@ def wanted(driver: ReducerDriver) -> frozenset[type[Body]]:
     return messages_to_poll(driver.state, driver.observer(GATEWAY), driver.now_ns)
 
 
-def test_missing_status_is_polled_over_rest_before_it_is_reported() -> None:
+def test_missing_status_is_polled_before_reporting() -> None:
     driver = opened()
     driver.wait(5)
     assert why(driver) == Cause.NONE

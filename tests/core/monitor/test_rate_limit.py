@@ -1,4 +1,4 @@
-"""What one server can add to the journal, and how many sessions it can ask for."""
+"""Per-server limits on journal growth and on the number of sessions."""
 
 import asyncio
 import json
@@ -99,19 +99,19 @@ class Watched:
 
 
 @pytest.fixture
-async def watched(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Watched]:
+async def harness(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Watched]:
     """A running monitor, whose first member is connected."""
-    watched = Watched()
+    harness = Watched()
     # The fake session has only the methods that the monitor calls here.
-    monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
-    async with in_background(watched.monitor.run(), "monitor"):
+    monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=harness.open_session))  # type: ignore[arg-type]
+    async with in_background(harness.monitor.run(), "monitor"):
         await asyncio.sleep(0)
         live = ConnectionChange(Phase.LIVE, source="etcd")
-        watched.sessions[0].options.on_observation(connection_observation(FIRST, 1, watched.now_ns, live))
-        yield watched
+        harness.sessions[0].options.on_observation(connection_observation(FIRST, 1, harness.now_ns, live))
+        yield harness
 
 
-def test_pause_makes_up_for_what_was_spent_beyond_the_allowance() -> None:
+def test_pause_compensates_for_excess() -> None:
     limiter = FixedWindowLimiter(10)
     assert limiter.spend(10, MINUTE_NS)
     assert limiter.spend(10, 2 * MINUTE_NS)
@@ -119,56 +119,54 @@ def test_pause_makes_up_for_what_was_spent_beyond_the_allowance() -> None:
     assert limiter.pause_s == 180
 
 
-async def test_member_that_sends_too_much_is_visibly_disconnected_for_a_minute(watched: Watched) -> None:
-    watched.list_members(range(0))
+async def test_flooding_member_is_disconnected_for_a_minute(harness: Watched) -> None:
+    harness.list_members(range(0))
     for _response in range(10):
-        watched.respond(STATUS, "x" * (MEMBERS.max_bytes_per_minute // 10))
-    await watched.until_paused()
-    state = watched.monitor.state
-    assert [session.is_running for session in watched.sessions] == [False, False]
+        harness.respond(STATUS, "x" * (MEMBERS.max_bytes_per_minute // 10))
+    await harness.until_paused()
+    state = harness.monitor.state
+    assert [session.is_running for session in harness.sessions] == [False, False]
     assert state.observers[FIRST].connection.detail == "2\xa0MB per minute"
-    assert 60 <= ((state.observers[FIRST].connection.retry_at_ns or 0) - watched.now_ns) / NS < 61
+    assert 60 <= ((state.observers[FIRST].connection.retry_at_ns or 0) - harness.now_ns) / NS < 61
     assert [(gap.observer, gap.until_ns) for gap in state.gaps] == [(FIRST, None)]
 
 
-async def test_member_is_connected_again_after_the_pause(watched: Watched, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_member_is_connected_again_after_the_pause(harness: Watched, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(FixedWindowLimiter, "pause_s", 0)
-    watched.respond(STATUS, "x" * MEMBERS.max_bytes_per_minute)
-    await watched.until_paused()
+    harness.respond(STATUS, "x" * MEMBERS.max_bytes_per_minute)
+    await harness.until_paused()
     async with asyncio.timeout(60):
-        while not watched.sessions[1].is_running:  # noqa: ASYNC110 - a few turns
+        while not harness.sessions[1].is_running:  # noqa: ASYNC110 - a few turns
             await asyncio.sleep(0)
 
 
-async def test_events_count_towards_the_limit(watched: Watched) -> None:
+async def test_events_count_towards_the_limit(harness: Watched) -> None:
     for first in range(100, 600, 100):  # 15 kB of responses
-        watched.now_ns += 5 * NS
-        watched.list_members(range(first, first + 99))
-    await watched.until_paused()
+        harness.now_ns += 5 * NS
+        harness.list_members(range(first, first + 99))
+    await harness.until_paused()
 
 
-async def test_changing_member_lists_open_a_limited_number_of_sessions(
-    watched: Watched, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_member_churn_opens_limited_sessions(harness: Watched, caplog: pytest.LogCaptureFixture) -> None:
     def find(numbers: range) -> None:
-        watched.now_ns += 5 * NS
-        watched.list_members(numbers)
-        watched.sessions[0].options.on_members({f"n{n}": parse_address(f"etcd://127.0.0.1:{n}") for n in numbers})
+        harness.now_ns += 5 * NS
+        harness.list_members(numbers)
+        harness.sessions[0].options.on_members({f"n{n}": parse_address(f"etcd://127.0.0.1:{n}") for n in numbers})
 
     find(range(100, 130))
-    assert len(watched.sessions) == 1 + MAX_FOUND_SESSIONS
+    assert len(harness.sessions) == 1 + MAX_FOUND_SESSIONS
     find(range(200, 230))
     find(range(300, 330))
-    assert len(watched.sessions) == 1 + NEW_SESSIONS_PER_MINUTE
+    assert len(harness.sessions) == 1 + NEW_SESSIONS_PER_MINUTE
     assert len(caplog.messages) == 2  # one for each limit
-    watched.now_ns += MINUTE_NS
+    harness.now_ns += MINUTE_NS
     find(range(300, 330))
-    assert len(watched.sessions) == 1 + NEW_SESSIONS_PER_MINUTE + MAX_FOUND_SESSIONS
+    assert len(harness.sessions) == 1 + NEW_SESSIONS_PER_MINUTE + MAX_FOUND_SESSIONS
 
 
-async def test_all_sessions_of_a_cluster_share_the_tries_of_addresses(watched: Watched) -> None:
-    allowed = [watched.sessions[0].options.may_try() for _try in range(TRIES_PER_MINUTE + 1)]
-    assert allowed == [True] * TRIES_PER_MINUTE + [False]
+async def test_sessions_share_address_attempt_limit(harness: Watched) -> None:
+    decisions = [harness.sessions[0].options.may_try() for _try in range(TRIES_PER_MINUTE + 1)]
+    assert decisions == [True] * TRIES_PER_MINUTE + [False]
 
 
 @pytest.mark.slow
@@ -184,7 +182,7 @@ def test_real_incident_stays_far_below_the_limit(fault: str) -> None:
     assert 10_000 < most < MEMBERS.max_bytes_per_minute / 10
 
 
-def test_helios_at_the_rate_of_the_benchmark_stays_below_half_of_the_limit() -> None:
+def test_benchmark_rate_stays_below_half_limit() -> None:
     projection = blank_projection(0)
     count = 400
     frames = (Observation("g", 1, n * NS // RATE_HZ, Kind.FRAME, spec_message(n)) for n in range(count))
@@ -192,17 +190,17 @@ def test_helios_at_the_rate_of_the_benchmark_stays_below_half_of_the_limit() -> 
     assert size / count * RATE_HZ * 60 < HELIOS.max_bytes_per_minute / 2
 
 
-async def test_stop_just_after_a_member_sent_too_much_reports_no_error(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_stop_after_flood_reports_no_error(monkeypatch: pytest.MonkeyPatch) -> None:
     errors: list[object] = []
     asyncio.get_running_loop().set_exception_handler(lambda _loop, context: errors.append(context))
     for turns in range(4):
-        watched = Watched()
+        harness = Watched()
         # The fake session has only the methods that the monitor calls here.
-        monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=watched.open_session))  # type: ignore[arg-type]
-        async with in_background(watched.monitor.run(), "monitor"):
-            while not (watched.sessions and watched.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
+        monkeypatch.setitem(SOURCES, "etcd", replace(MEMBERS, open_session=harness.open_session))  # type: ignore[arg-type]
+        async with in_background(harness.monitor.run(), "monitor"):
+            while not (harness.sessions and harness.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
                 await asyncio.sleep(0)
-            watched.respond(STATUS, "x" * MEMBERS.max_bytes_per_minute)
+            harness.respond(STATUS, "x" * MEMBERS.max_bytes_per_minute)
             for _turn in range(turns):
                 await asyncio.sleep(0)
     assert errors == []

@@ -1,4 +1,4 @@
-"""A gateway passes on observations that no gateway can have made."""
+"""Validation of observations relayed by a gateway."""
 
 import random
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A correction of the clock shifts fields by their annotations, so every time in the state needs one."""
+"""Every time field in the state needs an annotation, because clock corrections shift fields by annotation."""
 
 from collections.abc import Iterator, Mapping
 from typing import Annotated, NamedTuple, get_args, get_origin, get_type_hints
@@ -48,7 +48,7 @@ def unclear_fields(annotation: object, seen: set[type]) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("root", [ClusterState, ReaderState, EtcdMemory, Alerts, SentAlert, ConnectionChange])
-def test_nanoseconds_in_the_state_are_instants_durations_or_offsets(root: type) -> None:
+def test_all_nanosecond_fields_are_annotated(root: type) -> None:
     assert list(unclear_fields(root, set())) == []
 
 

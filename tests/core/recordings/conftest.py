@@ -11,9 +11,9 @@ from tests.support.recordings import journal
 @pytest.fixture
 async def fake(tmp_path: Path) -> FakeCluster:
     """The cluster that was recorded."""
-    made = await journal(tmp_path / "a.journal")
-    await made.monitor.close_recording()
-    return made
+    fake_monitor = await journal(tmp_path / "a.journal")
+    await fake_monitor.monitor.close_recording()
+    return fake_monitor
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""The recording that comes with the program."""
+"""The bundled example recording."""
 
 from pathlib import Path
 
@@ -7,7 +7,7 @@ from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.loader import version_remark
 
 
-def test_the_example_is_a_slow_disk_that_is_over(tmp_path: Path) -> None:
+def test_example_shows_resolved_slow_disk(tmp_path: Path) -> None:
     incident = write_example(tmp_path / "example.helios")
     assert incident.cause == "slow_disk"
     assert incident.main.is_probable is False

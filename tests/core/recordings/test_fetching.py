@@ -1,4 +1,4 @@
-"""Completes a journal with what a gateway has recorded, as if both had watched a captured cluster."""
+"""Backfilling a local journal from a gateway's recording of the same captured cluster."""
 
 import sqlite3
 from contextlib import closing
@@ -41,12 +41,12 @@ pytestmark = pytest.mark.slow
 class Pair:
     """A gateway with a complete recording, and a laptop that watches the cluster through it now and then."""
 
-    def __init__(self, seen: list[Observation], folder: Path) -> None:
-        self.seen = seen
-        self.length_ns = seen[-1].received_ns - seen[0].received_ns
+    def __init__(self, observations: list[Observation], folder: Path) -> None:
+        self.seen = observations
+        self.length_ns = observations[-1].received_ns - observations[0].received_ns
         self.restarted = 0
         """The first observation after a restart of the gateway."""
-        self.gateway = reported.record(folder / "gateway.helios", seen)
+        self.gateway = reported.record(folder / "gateway.helios", observations)
         self.laptop = folder / "laptop.journal"
         self.refuses = Random(0)
         self.is_reachable = True
@@ -59,10 +59,10 @@ class Pair:
     def watch(self, first: int, end: int) -> None:
         """Let the laptop record the observations from `first` to below `end`, after an attempt to connect."""
         begin = self.restarted if first > self.restarted else 0
-        whole = blank_projection(self.seen[begin].received_ns)
+        gateway_projection = blank_projection(self.seen[begin].received_ns)
         for observation in self.seen[begin:first]:
-            whole.apply(observation)
-        now_ns = whole.state.now_ns
+            gateway_projection.apply(observation)
+        now_ns = gateway_projection.state.now_ns
         with closing(open_journal(self.laptop)) as connection:
             writer = Writer(connection)
             began_ns = now_ns - NS
@@ -70,11 +70,15 @@ class Pair:
             writer.begin_run(began_ns, attempt.log.end, "0.1.0", FOLD_VERSION, unended="killed")
             connecting = connection_observation("gateway", 0, began_ns, ConnectionChange(Phase.CONNECTING))
             writer.write([attempt.apply(connecting), attempt.apply(tick(began_ns + 1))])
-            here = ClusterProjection(whole.state, EventLog(start=max(attempt.log.end, now_ns // 1_000)), whole.series)
-            start = NewRun(now_ns, now_ns, here.log.end, history_since_ns=now_ns - self.length_ns)
-            writer.write([start, checkpoint_of(here, {})])
+            local_projection = ClusterProjection(
+                gateway_projection.state,
+                EventLog(start=max(attempt.log.end, now_ns // 1_000)),
+                gateway_projection.series,
+            )
+            start = NewRun(now_ns, now_ns, local_projection.log.end, history_since_ns=now_ns - self.length_ns)
+            writer.write([start, checkpoint_of(local_projection, {})])
             for item in self.seen[first:end]:
-                writer.write([here.apply(item)])
+                writer.write([local_projection.apply(item)])
 
     async def download(self, since_ns: int, until_ns: int, target: Path) -> bool:
         """Save a part of the gateway's recording, unless it cannot be reached."""
@@ -91,9 +95,11 @@ class Pair:
 def pair(captures: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Pair:
     monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 5 * NS)
     monkeypatch.setattr(reported, "CHECKPOINT_EVERY", 20)
-    seen = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    observations = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
     # A real clock does not give two observations the same nanosecond.
-    return Pair([replace(item, received_ns=item.received_ns + number) for number, item in enumerate(seen)], tmp_path)
+    return Pair(
+        [replace(item, received_ns=item.received_ns + number) for number, item in enumerate(observations)], tmp_path
+    )
 
 
 @pytest.mark.parametrize("seed", range(8))
@@ -110,12 +116,18 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
             continue
     pair.is_reachable = True
     await fetch_history(pair.laptop, pair.download, lambda: None)
-    with JournalReader(pair.laptop) as here, JournalReader(pair.gateway) as there:
-        assert [item for _seq, item in here.observations()] == pair.seen[: ends[-1]]
-        for reader in (here, there):
+    with JournalReader(pair.laptop) as local_reader, JournalReader(pair.gateway) as gateway_reader:
+        assert [item for _seq, item in local_reader.observations()] == pair.seen[: ends[-1]]
+        for reader in (local_reader, gateway_reader):
             assert not reader.gaps()
-        last = [[seq for seq, _one in reader.observations()][ends[-1] - 1] for reader in (here, there)]
-        places = [position_at(reader, seq).projection for reader, seq in zip((here, there), last, strict=True)]
+        last = [
+            [seq for seq, _observation in reader.observations()][ends[-1] - 1]
+            for reader in (local_reader, gateway_reader)
+        ]
+        places = [
+            position_at(reader, seq).projection
+            for reader, seq in zip((local_reader, gateway_reader), last, strict=True)
+        ]
         assert places[0].state == places[1].state
         assert new_samples(places[0].series, {}) == new_samples(places[1].series, {})
     with closing(open_journal(pair.laptop)) as connection:
@@ -124,13 +136,13 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
 
 async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) -> None:
     hour_ns = 5 * NS
-    restarted = next(
+    restart_index = next(
         at for at, item in enumerate(pair.seen) if item.received_ns // hour_ns > pair.seen[0].received_ns // hour_ns + 1
     )
     pair.gateway.unlink()
-    pair.restart_gateway(restarted)
+    pair.restart_gateway(restart_index)
     pair.watch(len(pair.seen) - 10, len(pair.seen))
-    restarted_ns = pair.seen[restarted].received_ns
+    restarted_ns = pair.seen[restart_index].received_ns
 
     async def download(since_ns: int, until_ns: int, target: Path) -> bool:
         if until_ns <= restarted_ns:

@@ -1,4 +1,4 @@
-"""Opening recordings in the window: directly, or as a copy that is rebuilt from the observations."""
+"""Opening recordings in the GUI, either directly or as a copy rebuilt from the observations."""
 
 import asyncio
 import shutil
@@ -34,20 +34,20 @@ SECONDS = 3_000
 ABOUT = {"cluster": "prod-eu", "environment": "PROD", "sources": "http://a.example:8080\nhttp://b.example:8080"}
 
 
-async def recorded(path: Path, fold: int = FOLD_VERSION) -> ClusterProjection:
+async def recorded(path: Path, fold_version: int = FOLD_VERSION) -> ClusterProjection:
     """Record some three thousand frames and ticks, and return their projection."""
-    appender = JournalAppender(path, RunInfo(BEGIN_NS, "test", fold, ABOUT))
+    appender = JournalAppender(path, RunInfo(BEGIN_NS, "test", fold_version, ABOUT))
     await appender.open()
-    picture = blank_projection(BEGIN_NS, appender.first_event)
-    seen = [connection_observation("node1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))]
+    projection = blank_projection(BEGIN_NS, appender.first_event)
+    observations = [connection_observation("node1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))]
     for second in range(SECONDS):
         at_ns = BEGIN_NS + second * NS
-        seen.append(Observation("node1", 1, at_ns + 1, Kind.FRAME, spec_message(second)))
-        seen.append(tick(at_ns + NS // 2))
-    for observation in seen:
-        appender.record(picture.apply(observation))
+        observations.append(Observation("node1", 1, at_ns + 1, Kind.FRAME, spec_message(second)))
+        observations.append(tick(at_ns + NS // 2))
+    for observation in observations:
+        appender.record(projection.apply(observation))
     assert await appender.close() == 0
-    return picture
+    return projection
 
 
 def content_of(path: Path) -> bytes:
@@ -88,9 +88,7 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: R
 
 
 @pytest.mark.slow
-async def test_damaged_observations_are_an_error_and_the_file_is_unchanged(
-    recording: Path, opener: RecordingLoader
-) -> None:
+async def test_damaged_observations_fail_without_changing_file(recording: Path, opener: RecordingLoader) -> None:
     damage_page_of(recording, "chunk", is_root=False)
     content = content_of(recording)
     with pytest.raises(RecordingError, match=r"a\.helios is damaged .* sqlite3 \S+/a\.helios \.recover$"):
@@ -99,9 +97,7 @@ async def test_damaged_observations_are_an_error_and_the_file_is_unchanged(
 
 
 @pytest.mark.slow
-async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(
-    recording: Path, opener: RecordingLoader
-) -> None:
+async def test_mid_file_damage_is_detected_on_open(recording: Path, opener: RecordingLoader) -> None:
     damage_page_of(recording, "event_type", is_root=True)
     replay, sentence = await opener.open(recording, BEGIN_NS)
     assert "is damaged. You see a temporary copy" in sentence
@@ -110,18 +106,16 @@ async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(
 
 
 @pytest.mark.slow
-async def test_a_recording_of_a_later_version_is_reprocessed_only_on_request(
-    tmp_path: Path, opener: RecordingLoader
-) -> None:
+async def test_newer_recording_is_reprocessed_only_on_request(tmp_path: Path, opener: RecordingLoader) -> None:
     path = tmp_path / "old.journal"
-    picture = await recorded(path, fold=FOLD_VERSION + 1)
+    projection = await recorded(path, fold_version=FOLD_VERSION + 1)
     replay, sentence = await opener.open(path, BEGIN_NS)
     assert sentence.startswith("Recorded by a later version: update Helios Desktop")
     assert replay.recording_path == path
     replay, _sentence = await opener.open(path, BEGIN_NS, reanalyzes=True)
     with JournalReader(replay.recording_path) as reader:
         assert {run.fold for run in reader.runs()} == {FOLD_VERSION}
-        assert reader.extent().events == picture.log.end - picture.log.start
+        assert reader.extent().events == projection.log.end - projection.log.start
 
 
 async def test_a_file_that_is_not_a_recording_is_rejected(tmp_path: Path, opener: RecordingLoader) -> None:
@@ -134,8 +128,8 @@ async def test_a_file_that_is_not_a_recording_is_rejected(tmp_path: Path, opener
     connection.close()
     empty.touch()
     for path in (text, other, empty, tmp_path, tmp_path / "absent.helios"):
-        with pytest.raises(RecordingError) as refused:
+        with pytest.raises(RecordingError) as raised:
             await opener.open(path, BEGIN_NS)
-        assert str(path) in str(refused.value)
-        assert str(refused.value).endswith(".")
+        assert str(path) in str(raised.value)
+        assert str(raised.value).endswith(".")
     assert text.read_text("utf-8").startswith("nothing of ours")

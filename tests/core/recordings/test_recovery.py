@@ -34,7 +34,7 @@ def final_contents(path: Path) -> tuple[object, ...]:
 
 
 @pytest.fixture
-async def crashed(tmp_path: Path) -> Path:
+async def crashed_journal(tmp_path: Path) -> Path:
     """A journal whose run has neither an end nor a final checkpoint."""
     path = tmp_path / "a.journal"
     await record_days(path, START_S, 400, lambda _second: "calm")
@@ -43,35 +43,35 @@ async def crashed(tmp_path: Path) -> Path:
     return path
 
 
-def test_recovery_stores_replayed_state(crashed: Path) -> None:
-    replayed = final_contents(crashed)
+def test_recovery_stores_replayed_state(crashed_journal: Path) -> None:
+    replayed_contents = final_contents(crashed_journal)
 
-    checkpoint_crashed_run(crashed)
+    checkpoint_crashed_run(crashed_journal)
 
-    assert checkpoints(crashed)[-1:] == execute(crashed, "SELECT max(last_seq) FROM chunk")
-    assert final_contents(crashed) == replayed
-    assert execute(crashed, "SELECT count(ended_ns) FROM run") == [0]
-    assert not is_locked(crashed)
+    assert checkpoints(crashed_journal)[-1:] == execute(crashed_journal, "SELECT max(last_seq) FROM chunk")
+    assert final_contents(crashed_journal) == replayed_contents
+    assert execute(crashed_journal, "SELECT count(ended_ns) FROM run") == [0]
+    assert not is_locked(crashed_journal)
 
 
-def test_journal_in_use_is_unchanged(crashed: Path) -> None:
-    before = checkpoints(crashed)
-    lock = WriterLock(crashed)
+def test_journal_in_use_is_unchanged(crashed_journal: Path) -> None:
+    before = checkpoints(crashed_journal)
+    lock = WriterLock(crashed_journal)
     assert lock.acquire()
 
-    checkpoint_crashed_run(crashed)
+    checkpoint_crashed_run(crashed_journal)
     lock.release()
 
-    assert checkpoints(crashed) == before
+    assert checkpoints(crashed_journal) == before
 
 
-def test_older_run_is_unchanged(crashed: Path) -> None:
-    execute(crashed, "UPDATE run SET fold = fold - 1")
-    before = checkpoints(crashed)
+def test_older_run_is_unchanged(crashed_journal: Path) -> None:
+    execute(crashed_journal, "UPDATE run SET fold = fold - 1")
+    before = checkpoints(crashed_journal)
 
-    checkpoint_crashed_run(crashed)
+    checkpoint_crashed_run(crashed_journal)
 
-    assert checkpoints(crashed) == before
+    assert checkpoints(crashed_journal) == before
 
 
 def test_damaged_journal_is_unchanged(tmp_path: Path) -> None:

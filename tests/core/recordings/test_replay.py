@@ -1,4 +1,4 @@
-"""A recording stands at its end."""
+"""The initial position and state of a replay."""
 
 from pathlib import Path
 
@@ -27,14 +27,14 @@ async def test_replay_has_the_last_live_state(tmp_path: Path, fake: FakeCluster)
     assert replay.state.nodes == fake.monitor.state.nodes
 
 
-@pytest.mark.parametrize(("closed", "shown_s"), [(NODES, 11), (NODES[2:], 14)])
-async def test_replay_stands_at_the_last_report_only_if_all_connections_were_closed(
-    tmp_path: Path, closed: tuple[str, ...], shown_s: int
+@pytest.mark.parametrize(("closed_nodes", "shown_s"), [(NODES, 11), (NODES[2:], 14)])
+async def test_opens_at_last_report_only_if_all_disconnected(
+    tmp_path: Path, closed_nodes: tuple[str, ...], shown_s: int
 ) -> None:
     fake = await begin(tmp_path / "a.journal")
     fake.go_live()
     go_on(fake, 13)  # with the last statuses after 11 s
-    for node in closed:
+    for node in closed_nodes:
         fake.phase(node, Phase.CLOSED)
     fake.wait(1)
     await fake.monitor.close_recording()

@@ -36,42 +36,42 @@ class JournalWithGaps:
         """Continue while nothing can be recorded, and then while it can."""
         # Private attributes make the queue seem full without filling it.
         inbox = self.appender._queue
-        room, inbox._max_bytes = inbox._max_bytes, 0
+        capacity, inbox._max_bytes = inbox._max_bytes, 0
         go_on(fake, LOST_S)
-        inbox._max_bytes = room
+        inbox._max_bytes = capacity
         go_on(fake, AFTER_S)
         await written(fake)
 
 
 @pytest.fixture
-def recorded(tmp_path: Path) -> JournalWithGaps:
+def journal(tmp_path: Path) -> JournalWithGaps:
     return JournalWithGaps(tmp_path / "a.journal")
 
 
 @pytest.mark.slow
-async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
-    fake = await recorded.begin()
-    await recorded.lose_some(fake)
+async def test_replay_skips_a_recording_gap(journal: JournalWithGaps) -> None:
+    fake = await journal.begin()
+    await journal.lose_some(fake)
     await fake.monitor.close_recording()
-    with JournalReader(recorded.path) as reader:
+    with JournalReader(journal.path) as reader:
         (gap,) = reader.gaps()
         (run,) = reader.runs()
         before = reader.seq_at(gap.since_ns - NS)
         after = reader.seq_at(gap.until_ns + NS)
-        known = (members_at(reader, before), before)
-        whole = position_at(reader, after).projection.state
-        assert state_at(reader, run, after) == whole
-        assert members_at(reader, after, known).observers == whole.observers
-    replay = await open_replay(recorded.path, fake.monitor.config)
+        cached_state = (members_at(reader, before), before)
+        full_state = position_at(reader, after).projection.state
+        assert state_at(reader, run, after) == full_state
+        assert members_at(reader, after, cached_state).observers == full_state.observers
+    replay = await open_replay(journal.path, fake.monitor.config)
     assert replay.log.end == fake.monitor.log.end
     assert {name: observer.traffic.messages for name, observer in replay.state.observers.items()} == {
         name: observer.traffic.messages for name, observer in fake.monitor.state.observers.items()
     }
 
 
-async def test_no_checkpoint_is_written_while_observations_are_lost(recorded: JournalWithGaps) -> None:
-    fake = await recorded.begin()
-    appender = recorded.appender
+async def test_no_checkpoint_is_written_while_observations_are_lost(journal: JournalWithGaps) -> None:
+    fake = await journal.begin()
+    appender = journal.appender
     appender._writer_thread.needs_checkpoint = True
     appender._queue._max_bytes = 0
     go_on(fake, 2)

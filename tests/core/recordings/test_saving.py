@@ -1,4 +1,4 @@
-"""A saved range equals that part of its source, joined parts equal the whole, and states are the same at each time."""
+"""Saving, trimming and joining recordings preserves their events and states."""
 
 import shutil
 import sqlite3
@@ -106,8 +106,8 @@ def test_recording_is_a_single_valid_sqlite_file(journal: Path, tmp_path: Path) 
 def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[int]) -> None:
     since_ns, until_ns = times
     expected = kept_in(journal).within(since_ns, until_ns)
-    with tempfile.TemporaryDirectory() as made:
-        target = Path(made) / "part.helios"
+    with tempfile.TemporaryDirectory() as temp_dir:
+        target = Path(temp_dir) / "part.helios"
         if not expected.observations:
             with pytest.raises(RecordingError, match="no data in this time range"):
                 save(journal, target, CREATED_NS, since_ns=since_ns, until_ns=until_ns)
@@ -116,12 +116,12 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
         assert kept_in(target) == expected
         with closing(sqlite3.connect(target)) as connection:
             check_whole(connection)
-        with JournalReader(target) as part, JournalReader(journal) as whole:
+        with JournalReader(target) as part, JournalReader(journal) as source:
             seqs = [seq for seq, _ in part.observations()]
             for seq in seqs[:: max(1, len(seqs) // 5)] + seqs[-1:]:
-                assert part.observation(seq) == whole.observation(seq)
+                assert part.observation(seq) == source.observation(seq)
                 assert state_after(target, seq) == state_after(journal, seq)
-                assert position_at(part, seq).projection.log.end == position_at(whole, seq).projection.log.end
+                assert position_at(part, seq).projection.log.end == position_at(source, seq).projection.log.end
 
 
 def has_saved(journal: Path, target: Path, within: TimeWindow) -> bool:
@@ -138,32 +138,32 @@ def has_saved(journal: Path, target: Path, within: TimeWindow) -> bool:
 @example(cut_ns=1_800_000_008_040_000_000, is_second_first=False)  # a lag after the cut has an earlier time
 @examples(4)
 def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_second_first: bool) -> None:
-    with tempfile.TemporaryDirectory() as made:
+    with tempfile.TemporaryDirectory() as temp_dir:
         sources = [
             path
             for path, within in (
-                (Path(made) / "a.helios", TimeWindow(None, cut_ns)),
-                (Path(made) / "b.helios", TimeWindow(cut_ns, None)),
+                (Path(temp_dir) / "a.helios", TimeWindow(None, cut_ns)),
+                (Path(temp_dir) / "b.helios", TimeWindow(cut_ns, None)),
             )
             if has_saved(journal, path, within)
         ]
         if is_second_first:
             sources.reverse()
-        target = Path(made) / "joined.helios"
+        target = Path(temp_dir) / "joined.helios"
         manifest = concatenate(sources, target, CREATED_NS)
-        whole = kept_in(journal)
-        assert kept_in(target) == whole
-        assert manifest.observations == len(whole.observations)
-        with JournalReader(target) as joined, JournalReader(journal) as source:
-            assert joined.runs() == source.runs()
-            assert joined.notes() == source.notes()
-            assert joined.gaps() == source.gaps()
-            for seq in range(1, len(whole.observations), 37):
-                there = position_at(source, seq).projection
-                here = position_at(joined, seq).projection
+        expected = kept_in(journal)
+        assert kept_in(target) == expected
+        assert manifest.observations == len(expected.observations)
+        with JournalReader(target) as joined_reader, JournalReader(journal) as source:
+            assert joined_reader.runs() == source.runs()
+            assert joined_reader.notes() == source.notes()
+            assert joined_reader.gaps() == source.gaps()
+            for seq in range(1, len(expected.observations), 37):
+                source_projection = position_at(source, seq).projection
+                joined_projection = position_at(joined_reader, seq).projection
                 assert state_after(target, seq) == state_after(journal, seq)
-                assert {key: series.times_s.tolist() for key, series in here.series.items()} == {
-                    key: series.times_s.tolist() for key, series in there.series.items()
+                assert {key: series.times_s.tolist() for key, series in joined_projection.series.items()} == {
+                    key: series.times_s.tolist() for key, series in source_projection.series.items()
                 }
 
 
@@ -186,14 +186,17 @@ def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) 
 def test_trimmed_recording_has_the_notes_and_gaps_of_its_range(journal: Path, tmp_path: Path) -> None:
     save(journal, tmp_path / "early.helios", CREATED_NS, until_ns=BEGIN_NS + 3 * NS)
     save(journal, tmp_path / "late.helios", CREATED_NS, since_ns=SECOND_LIFE[40].received_ns)
-    with JournalReader(tmp_path / "early.helios") as early, JournalReader(tmp_path / "late.helios") as late:
-        assert [note.text for note in early.notes()] == ["here it began"]
-        assert [note.text for note in late.notes()] == ["odd"]
-        assert early.gaps() == late.gaps() == []
+    with (
+        JournalReader(tmp_path / "early.helios") as early_reader,
+        JournalReader(tmp_path / "late.helios") as late_reader,
+    ):
+        assert [note.text for note in early_reader.notes()] == ["here it began"]
+        assert [note.text for note in late_reader.notes()] == ["odd"]
+        assert early_reader.gaps() == late_reader.gaps() == []
 
 
 @pytest.fixture(scope="module")
-def retained(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def pruned_journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A journal from which retention deleted everything except two notes and the end."""
     path = tmp_path_factory.mktemp("retained") / "prod.journal"
     long_life = list(life(1, 1_500))
@@ -209,8 +212,8 @@ def retained(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.slow
-def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
-    path = retained
+def test_gaps_from_retention_are_saved(pruned_journal: Path, tmp_path: Path) -> None:
+    path = pruned_journal
     target = tmp_path / "all.helios"
     left = kept_in(path)
     assert 0 < len(left.observations) < 1_000
@@ -235,16 +238,16 @@ def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
     before = kept_in(path)
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
-        written: list[int] = []
+        writes: list[int] = []
 
-        def write_on(_done: float) -> None:
+        def write_on(_fraction: float) -> None:
             # During the save: if it blocked the writer, this would fail with a busy error.
-            if not written:
+            if not writes:
                 append(writer, SECOND_LIFE)
-                written.append(1)
+                writes.append(1)
 
         save(path, tmp_path / "all.helios", CREATED_NS, progress=write_on)
-    assert written
+    assert writes
     assert kept_in(tmp_path / "all.helios") == before
     assert len(kept_in(path).observations) == len(before.observations) + len(SECOND_LIFE)
 
@@ -259,10 +262,10 @@ def test_save_reports_progress(journal: Path, tmp_path: Path) -> None:
 def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path) -> None:
     target = tmp_path / "all.helios"
     target.write_text("what was there")
-    begun: list[float] = []
-    with cancelled_if(lambda: bool(begun)), pytest.raises(CancelledError):
-        save(journal, target, CREATED_NS, progress=begun.append)
-    assert begun
+    progress_values: list[float] = []
+    with cancelled_if(lambda: bool(progress_values)), pytest.raises(CancelledError):
+        save(journal, target, CREATED_NS, progress=progress_values.append)
+    assert progress_values
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
     assert target.read_text("utf-8") == "what was there"
 
@@ -300,7 +303,7 @@ def test_recording_cannot_replace_its_source(journal: Path) -> None:
 
 
 @pytest.mark.slow
-def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Path) -> None:
+def test_alternating_gateway_parts_join_in_time_order(tmp_path: Path) -> None:
     gateways = [tmp_path / "a.journal", tmp_path / "b.journal"]
     for number, gateway in enumerate(gateways):
         record(gateway, list(life(3, 400, BEGIN_NS + number * NS)))
@@ -308,13 +311,15 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
     for number, part in enumerate(parts):
         since_ns = BEGIN_NS + number * 30 * NS
         save(gateways[number % 2], part, CREATED_NS, since_ns=since_ns, until_ns=since_ns + 30 * NS)
-    joined = tmp_path / "joined.helios"
-    concatenate(parts[::-1], joined, CREATED_NS)
-    assert kept_in(joined).observations == [observation for part in parts for observation in kept_in(part).observations]
+    joined_path = tmp_path / "joined.helios"
+    concatenate(parts[::-1], joined_path, CREATED_NS)
+    assert kept_in(joined_path).observations == [
+        observation for part in parts for observation in kept_in(part).observations
+    ]
     for number, part in enumerate(parts):
         at_ns = BEGIN_NS + (number * 30 + 15) * NS
-        with JournalReader(joined) as whole, JournalReader(part) as source:
-            assert state_at_time(whole, at_ns) == state_at_time(source, at_ns)
+        with JournalReader(joined_path) as joined_reader, JournalReader(part) as source:
+            assert state_at_time(joined_reader, at_ns) == state_at_time(source, at_ns)
 
 
 @pytest.mark.slow
@@ -326,11 +331,11 @@ def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Pat
     assert kept_in(tmp_path / "c.helios").observations == [item for part in parts for item in part.observations]
     hole = MissingSpan(parts[0].observations[-1].received_ns, parts[1].observations[0].received_ns, "not recording")
     assert hole in manifest.gaps
-    with JournalReader(tmp_path / "b.helios") as part, JournalReader(tmp_path / "c.helios") as joined:
-        seqs = [seq for seq, _ in joined.observations()][len(parts[0].observations) :]
+    with JournalReader(tmp_path / "b.helios") as part, JournalReader(tmp_path / "c.helios") as joined_reader:
+        seqs = [seq for seq, _ in joined_reader.observations()][len(parts[0].observations) :]
         pairs = zip(seqs, part.observations(), strict=True)
         for seq, (old, _observation) in islice(pairs, 0, None, 7):
-            assert state_after(joined.path, seq) == state_after(part.path, old)
+            assert state_after(joined_reader.path, seq) == state_after(part.path, old)
 
 
 def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> None:

@@ -22,7 +22,7 @@ SECOND_LIFE: Final = list(life(2, 300, FIRST_LIFE[-1].received_ns + 30 * NS))
 
 
 @pytest.fixture(scope="module")
-def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
+def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("whole")
     record(folder / "prod.journal", FIRST_LIFE, SECOND_LIFE)
     save(folder / "prod.journal", folder / "prod.helios", CREATED_NS)
@@ -32,20 +32,20 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.slow
-def test_rebuilt_recording_has_the_same_events(whole: Path, tmp_path: Path) -> None:
-    rebuilt = rebuild(whole, tmp_path / "new.helios", CREATED_NS)
-    assert kept_in(tmp_path / "new.helios") == kept_in(whole)
-    with JournalReader(whole) as source, JournalReader(tmp_path / "new.helios") as reader:
+def test_rebuilt_recording_has_the_same_events(original: Path, tmp_path: Path) -> None:
+    rebuilt = rebuild(original, tmp_path / "new.helios", CREATED_NS)
+    assert kept_in(tmp_path / "new.helios") == kept_in(original)
+    with JournalReader(original) as source, JournalReader(tmp_path / "new.helios") as reader:
         assert reader.runs() == source.runs()
         assert reader.notes() == source.notes()
     assert rebuilt.cluster == "Prod"
 
 
 @pytest.mark.slow
-def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path, tmp_path: Path) -> None:
+def test_older_reducer_version_is_detected_and_rebuilt(original: Path, tmp_path: Path) -> None:
     older = tmp_path / "older.helios"
     target = tmp_path / "new.helios"
-    older.write_bytes(whole.read_bytes())
+    older.write_bytes(original.read_bytes())
     with closing(sqlite3.connect(older)) as connection, connection:
         connection.execute("UPDATE run SET fold = ?", (FOLD_VERSION - 1,))
         connection.execute("UPDATE checkpoint SET fold = ?, state = x'00'", (FOLD_VERSION - 1,))
@@ -55,17 +55,17 @@ def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path,
     rebuild(older, target, CREATED_NS)
     with JournalReader(target) as reader:
         assert not version_remark(reader)
-    assert kept_in(target) == kept_in(whole)
+    assert kept_in(target) == kept_in(original)
 
 
 @pytest.mark.slow
-def test_truncated_recording_is_refused(whole: Path, tmp_path: Path) -> None:
-    damaged = tmp_path / "damaged.helios"
-    damaged.write_bytes(whole.read_bytes()[: whole.stat().st_size // 2])
+def test_truncated_recording_is_refused(original: Path, tmp_path: Path) -> None:
+    damaged_path = tmp_path / "damaged.helios"
+    damaged_path.write_bytes(original.read_bytes()[: original.stat().st_size // 2])
     with pytest.raises(RecordingError, match="is damaged"):
-        save(damaged, tmp_path / "copy.helios", CREATED_NS)
+        save(damaged_path, tmp_path / "copy.helios", CREATED_NS)
     with pytest.raises(RecordingError, match="is damaged"):
-        rebuild(damaged, tmp_path / "new.helios", CREATED_NS)
+        rebuild(damaged_path, tmp_path / "new.helios", CREATED_NS)
     assert [path.name for path in tmp_path.iterdir()] == ["damaged.helios"]
 
 
@@ -80,10 +80,10 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_rebuild_reports_progress_and_can_be_cancelled(whole: Path, tmp_path: Path) -> None:
+def test_rebuild_reports_progress_and_can_be_cancelled(original: Path, tmp_path: Path) -> None:
     source = tmp_path / "source.helios"
     steps = list[float]()
-    source.write_bytes(whole.read_bytes())
+    source.write_bytes(original.read_bytes())
     rebuild(source, tmp_path / "new.helios", CREATED_NS, progress=steps.append)
     assert steps
     assert steps == sorted(steps)

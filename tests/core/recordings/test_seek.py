@@ -1,4 +1,4 @@
-"""The state at a time, with and without a checkpoint, and the related events of an event in a recording."""
+"""Seeking in a recording with and without checkpoints, and looking up related events."""
 
 from pathlib import Path
 
@@ -28,7 +28,7 @@ from tests.support.recordings import begin, elect, events_of, go_on, latest_even
 
 
 @pytest.fixture
-async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, list[ClusterState]]:
+async def recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Path, list[ClusterState]]:
     """Return a journal of two runs with many checkpoints, and the live state after each observation."""
     monkeypatch.setattr("helios_desktop.core.journal.appender.CHECKPOINT_EVERY", 10)
     path = tmp_path / "a.journal"
@@ -36,7 +36,7 @@ async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Pat
     for start_s in (1_700_000_000, 1_700_000_500):
         fake = await begin(path, start_s)
         # mypy cannot infer the type of a lambda with a default.
-        fake.monitor.listen(lambda _seen, _events, item=fake: states.append(item.monitor.state))  # type: ignore[misc]
+        fake.monitor.listen(lambda _observations, _events, item=fake: states.append(item.monitor.state))  # type: ignore[misc]
         fake.go_live()
         go_on(fake, 30)
         elect(fake)
@@ -46,9 +46,9 @@ async def recorded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Pat
 
 @pytest.mark.slow
 async def test_state_after_each_observation_equals_the_live_state(
-    recorded: tuple[Path, list[ClusterState]],
+    recording: tuple[Path, list[ClusterState]],
 ) -> None:
-    path, states = recorded
+    path, states = recording
     with JournalReader(path) as reader:
         runs = reader.runs()
         for seq, state in enumerate(states, 1):
@@ -59,10 +59,10 @@ async def test_state_after_each_observation_equals_the_live_state(
             assert without_pending(state_at(reader, run, seq)) == without_pending(state)
 
 
-async def test_checkpoints_of_another_fold_version_are_used(
-    recorded: tuple[Path, list[ClusterState]], monkeypatch: pytest.MonkeyPatch
+async def test_checkpoints_of_other_reducer_version_are_used(
+    recording: tuple[Path, list[ClusterState]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    path, states = recorded
+    path, states = recording
     monkeypatch.setattr("helios_desktop.core.recordings.seek.FOLD_VERSION", FOLD_VERSION + 1)
     with JournalReader(path) as reader:
         last = reader.runs()[1].first_seq - 1
@@ -70,23 +70,23 @@ async def test_checkpoints_of_another_fold_version_are_used(
         assert without_pending(position_at(reader, last).projection.state) == without_pending(states[last - 1])
 
 
-async def test_position_before_the_first_observation_is_the_first(recorded: tuple[Path, list[ClusterState]]) -> None:
-    path, states = recorded
+async def test_position_before_the_first_observation_is_the_first(recording: tuple[Path, list[ClusterState]]) -> None:
+    path, states = recording
     with JournalReader(path) as reader:
         assert without_pending(position_at(reader, 0).projection.state) == without_pending(states[0])
 
 
 async def test_event_numbers_continue_those_of_the_journal(
-    recorded: tuple[Path, list[ClusterState]],
+    recording: tuple[Path, list[ClusterState]],
 ) -> None:
-    path, states = recorded
+    path, states = recording
     with JournalReader(path) as reader:
         place = position_at(reader, len(states))
         assert place.projection.log.end == reader.end_event()
         for number in range(place.projection.log.first, place.projection.log.end):
-            stored = reader.event(number)
-            assert stored is not None
-            assert replace(place.projection.log[number], completes=None) == stored
+            stored_event = reader.event(number)
+            assert stored_event is not None
+            assert replace(place.projection.log[number], completes=None) == stored_event
 
 
 async def test_journal_without_observations_has_an_empty_state(tmp_path: Path) -> None:
@@ -104,10 +104,10 @@ async def test_recording_without_a_run_is_empty(tmp_path: Path) -> None:
 
 
 async def test_loss_of_the_leader_is_related_to_the_election(path: Path) -> None:
-    (lost,) = events_of(path, "leader_lost")
-    (elected,) = events_of(path, "leader_change")[-1:]
+    (loss_number,) = events_of(path, "leader_lost")
+    (election_number,) = events_of(path, "leader_change")[-1:]
     with JournalReader(path) as reader:
-        assert lost in [related.number for related in read_related_events(reader, elected) or ()]
+        assert loss_number in [related.number for related in read_related_events(reader, election_number) or ()]
 
 
 async def test_event_that_is_not_stored_has_unknown_related_events(path: Path) -> None:
@@ -133,27 +133,27 @@ async def test_empty_recording_has_no_state(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-async def test_members_are_those_of_the_whole_state_from_any_known_state(
-    recorded: tuple[Path, list[ClusterState]],
+async def test_members_at_matches_full_state(
+    recording: tuple[Path, list[ClusterState]],
 ) -> None:
-    path, states = recorded
+    path, states = recording
     with JournalReader(path) as reader:
         runs = reader.runs()
-        known = None
+        cached_state = None
         second = runs[1].first_seq
         for seq in (4, 8, 6, 25, second - 2, second - 1, second, len(states), 5):
-            found = members_at(reader, seq, known)
-            whole = state_at(reader, run_of(runs, seq), seq)
-            assert found.now_ns == whole.now_ns
-            assert found.nodes == whole.nodes
-            assert found.health.leader == whole.health.leader
-            known = found, seq
-        marked = replace(states[3], resolved_ns=7), 4
-        assert [members_at(reader, seq, marked).resolved_ns for seq in (3, 4, 5, 25)] == [0, 7, 7, 0]
+            member_state = members_at(reader, seq, cached_state)
+            full_state = state_at(reader, run_of(runs, seq), seq)
+            assert member_state.now_ns == full_state.now_ns
+            assert member_state.nodes == full_state.nodes
+            assert member_state.health.leader == full_state.health.leader
+            cached_state = member_state, seq
+        marked_state = replace(states[3], resolved_ns=7), 4
+        assert [members_at(reader, seq, marked_state).resolved_ns for seq in (3, 4, 5, 25)] == [0, 7, 7, 0]
 
 
-async def test_last_chunk_of_a_run_and_next_checkpoint(recorded: tuple[Path, list[ClusterState]]) -> None:
-    path, states = recorded
+async def test_last_chunk_of_a_run_and_next_checkpoint(recording: tuple[Path, list[ClusterState]]) -> None:
+    path, states = recording
     with JournalReader(path) as reader:
         runs = reader.runs()
         first = reader.checkpoint_from(0)
@@ -164,10 +164,10 @@ async def test_last_chunk_of_a_run_and_next_checkpoint(recorded: tuple[Path, lis
         assert reader.checkpoint(first.seq - 1) is reader.checkpoint_from(len(states) + 1) is None
 
 
-async def test_state_before_any_checkpoint_includes_the_first_observations_of_its_run(
-    recorded: tuple[Path, list[ClusterState]],
+async def test_state_before_first_checkpoint_replays_run(
+    recording: tuple[Path, list[ClusterState]],
 ) -> None:
-    path, states = recorded
+    path, states = recording
     with JournalReader(path) as reader:
         for run in reader.runs():
             assert state_at(reader, run, run.first_seq + 2).observers == states[run.first_seq + 1].observers

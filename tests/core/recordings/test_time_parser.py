@@ -1,4 +1,4 @@
-"""Time arguments of the command line, and their meaning in a recording."""
+"""Parsing command-line time arguments and resolving them within a recording."""
 
 import time
 from collections.abc import Iterator
@@ -88,10 +88,10 @@ def test_any_text_is_a_time_or_raises_instant_error(text: str) -> None:
 def test_time_of_day_is_resolved_in_a_short_recording(first: datetime, length_s: int, offset_h: int) -> None:
     zone = timezone(timedelta(hours=offset_h))
     begin = first.replace(microsecond=0, tzinfo=UTC)
-    wanted = (begin + timedelta(seconds=length_s // 2)).astimezone(zone)
+    target = (begin + timedelta(seconds=length_s // 2)).astimezone(zone)
     first_ns = int(begin.timestamp()) * NS
-    clock = TimeOfDay(wanted.hour, wanted.minute, wanted.second)
-    assert resolve(clock, first_ns, first_ns + length_s * NS, zone) == int(wanted.timestamp()) * NS
+    clock = TimeOfDay(target.hour, target.minute, target.second)
+    assert resolve(clock, first_ns, first_ns + length_s * NS, zone) == int(target.timestamp()) * NS
 
 
 def test_time_of_day_is_resolved_to_the_recorded_day() -> None:
@@ -125,7 +125,7 @@ def test_local_time_zone_respects_daylight_saving_time() -> None:
 @pytest.mark.parametrize("zone", [None, ZoneInfo("Europe/Berlin")])
 @pytest.mark.usefixtures("berlin")
 @sets_time_zone
-def test_repeated_time_at_the_end_of_daylight_saving_time_is_ambiguous(zone: ZoneInfo | None) -> None:
+def test_repeated_dst_hour_is_ambiguous(zone: ZoneInfo | None) -> None:
     first = at("2026-10-25T02:30:00+02:00")
     second = at("2026-10-25T02:30:00+01:00")
     hour = 3600 * NS
@@ -134,5 +134,5 @@ def test_repeated_time_at_the_end_of_daylight_saving_time_is_ambiguous(zone: Zon
     assert resolve(TimeOfDay(2, 30), first - hour, first + 60 * NS, zone) == first
     assert resolve(TimeOfDay(2, 30), second - 60 * NS, second + hour, zone) == second
     assert resolve(TimeOfDay(2, 30), second + hour, second + 2 * hour, zone) == first
-    skipped = at("2026-03-29T03:30:00+02:00")
-    assert resolve(TimeOfDay(2, 30), skipped - hour, skipped + hour, zone) == skipped
+    after_dst_gap = at("2026-03-29T03:30:00+02:00")
+    assert resolve(TimeOfDay(2, 30), after_dst_gap - hour, after_dst_gap + hour, zone) == after_dst_gap

@@ -62,7 +62,7 @@ def test_invalid_addresses_are_rejected(text: str) -> None:
         "http://localhost#access_token=hunter2",
     ],
 )
-def test_address_with_a_secret_is_rejected_without_repeating_it(text: str) -> None:
+def test_secret_in_address_is_rejected_and_not_echoed(text: str) -> None:
     with pytest.raises(AddressError, match="must not contain") as refusal:
         parse_address(text)
     assert "hunter2" not in str(refusal.value)
@@ -125,13 +125,13 @@ def test_gateways_are_separated_by_commas_spaces_or_lines(text: str) -> None:
 
 def test_error_for_a_single_address_has_no_number() -> None:
     assert parse_addresses(" localhost:8080,\n") == (Address("http", "localhost", 8080),)
-    for text, words in (
+    for text, pattern in (
         ("", "^The address is empty"),
         (" ,\n", "^The address is empty"),
         ("ftp://a", "^Unsupported scheme “ftp”"),
         ("s://a", "^Unsupported scheme “s”"),
     ):
-        with pytest.raises(AddressError, match=words):
+        with pytest.raises(AddressError, match=pattern):
             parse_addresses(text)
 
 

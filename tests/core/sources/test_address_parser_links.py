@@ -46,9 +46,9 @@ def test_link_contains_an_address(link: str, address: str) -> None:
 )
 def test_invalid_links_are_rejected_without_repeating_them(link: str) -> None:
     assert is_link(link)
-    with pytest.raises(LinkError, match="Invalid link") as refused:
+    with pytest.raises(LinkError, match="Invalid link") as raised:
         address_in(link)
-    assert "s3cret" not in str(refused.value)
+    assert "s3cret" not in str(raised.value)
 
 
 @given(st.text().map("helios://".__add__))

@@ -1,4 +1,4 @@
-"""The pace of each cluster follows the throttle of its recorder."""
+"""Each cluster's poll rate follows the recorder's throttle level."""
 
 import asyncio
 import random
@@ -32,20 +32,20 @@ from tests.support.waiting import until
         (MAX_LEVEL, 1, False, [4, 4, 4, 4]),
     ],
 )
-def test_calm_clusters_are_slowed_first(level: float, least: int, is_stable: bool, slowdowns: list[int]) -> None:
+def test_stable_clusters_are_throttled_first(level: float, least: int, is_stable: bool, slowdowns: list[int]) -> None:
     paces = [PollRate(least, number / 4) for number in range(4)]
     for poll_rate in paces:
         poll_rate.follow(level, 0, is_stable=is_stable)
     assert [poll_rate.slowdown for poll_rate in paces] == [poll_rate.promised for poll_rate in paces] == slowdowns
 
 
-def test_faster_pace_is_promised_only_after_its_reports_have_arrived() -> None:
+def test_faster_rate_is_promised_after_reports_arrive() -> None:
     poll_rate = PollRate()
-    found = []
+    slowdowns = []
     for at_s, level in ((0, 2), (1, 0), (9, 0), (17, 0)):
         poll_rate.follow(level, at_s * NS, is_stable=True)
-        found.append((poll_rate.slowdown, poll_rate.promised))
-    assert found == [(4, 4), (1, 4), (1, 4), (1, 1)]
+        slowdowns.append((poll_rate.slowdown, poll_rate.promised))
+    assert slowdowns == [(4, 4), (1, 4), (1, 4), (1, 1)]
 
 
 async def test_monitors_start_one_after_another() -> None:
@@ -57,7 +57,7 @@ async def test_monitors_start_one_after_another() -> None:
 
 
 @pytest.mark.slow
-async def test_fold_learns_a_new_pace_without_a_new_connection() -> None:
+async def test_reducer_learns_new_rate_without_reconnect() -> None:
     throttle = Throttle()
     async with FakeMember().serving() as member:
         address = member.endpoint().address
@@ -74,7 +74,7 @@ async def test_fold_learns_a_new_pace_without_a_new_connection() -> None:
 
 
 @pytest.mark.parametrize(("tick_s", "is_named"), [(1, False), (2, True)])
-def test_alert_about_missing_data_names_the_overload_of_the_monitor(tick_s: int, is_named: bool) -> None:
+def test_missing_data_alert_mentions_overload(tick_s: int, is_named: bool) -> None:
     cluster = idle_cluster(2)
     cluster.run(5)
     for _tick in range(10):

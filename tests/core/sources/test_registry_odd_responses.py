@@ -1,4 +1,4 @@
-"""Real responses with odd values in them pass the session, the reader, the fold, the health and a checkpoint."""
+"""Unusual values in real responses break neither the session, reader, reducer, health evaluation nor checkpoints."""
 
 import json
 from collections.abc import Iterable, Iterator
@@ -142,9 +142,9 @@ async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict
                 except CallError as error:
                     session._on_failure(error.failure)
                 await session._read_metrics(link)
-                found = await link.finder.find(session._members, "1", is_front=False)
+                addresses = await link.finder.find(session._members, "1", is_front=False)
                 del waiting[0]
-    return observations, {f"n{member_id}": address for member_id, address in found.items()}
+    return observations, {f"n{member_id}": address for member_id, address in addresses.items()}
 
 
 USUAL: Final[dict[Any, str]] = {METRICS: "", **{call: json.dumps(body) for call, body in ETCD.items()}}
@@ -160,31 +160,31 @@ async def test_odd_responses_of_etcd_raise_no_exception(rounds: list[dict[Any, s
 
 
 @pytest.mark.slow
-async def test_each_odd_value_in_each_place_of_a_member_list_or_status_is_harmless() -> None:
-    (*usual, _status), _members = await observe([USUAL])
+async def test_odd_values_in_member_list_or_status() -> None:
+    (*baseline, _status), _members = await observe([USUAL])
     for request in (Call.STATUS, Call.MEMBER_LIST):
         body = json.loads(USUAL[request])
         for container, key in list(places(body)):
             before = container[key]
             for container[key] in ODD_VALUES:
                 texts = USUAL | {request: json.dumps(body)}
-                timed = f'{{"took_ms":1,"response":{texts[Call.STATUS]}}}'
-                check([*usual, rest(MEMBER_LIST, texts[Call.MEMBER_LIST]), rest(STATUS, timed)])
+                timed_response = f'{{"took_ms":1,"response":{texts[Call.STATUS]}}}'
+                check([*baseline, rest(MEMBER_LIST, texts[Call.MEMBER_LIST]), rest(STATUS, timed_response)])
             container[key] = before
 
 
 @pytest.mark.slow
-async def test_each_odd_number_in_a_recorded_scrape_or_status_is_harmless() -> None:
-    usual, _members = await observe([USUAL])
+async def test_odd_numbers_in_recorded_scrape_or_status() -> None:
+    baseline, _members = await observe([USUAL])
     names = (*_GAUGES, *map(_BUCKET.format, _LIMITS[:3]), metrics_of.SYNCS, metrics_of.PENDING, metrics_of.USED)
     scrape = {"took_ms": 1, "interval_ms": 2000, "uptime_s": 9, "values": dict.fromkeys(names, 1)}
-    timed = {"took_ms": 1, "connect_ms": 1, "response": ETCD[Call.STATUS]}
-    for source, body in ((METRICS, scrape), (STATUS, timed)):
+    timed_response = {"took_ms": 1, "connect_ms": 1, "response": ETCD[Call.STATUS]}
+    for source, body in ((METRICS, scrape), (STATUS, timed_response)):
         for container, key in list(places(body)):
             before = container[key]
             if isinstance(before, int):
                 for container[key] in (0, 5e-324, 9e18, 2**63 - 1):
-                    check([*usual, *[rest(source, json.dumps(body))] * 3])
+                    check([*baseline, *[rest(source, json.dumps(body))] * 3])
             container[key] = before
 
 
@@ -193,24 +193,24 @@ def rest(source: str, text: str) -> Observation:
 
 
 async def test_ipv4_address_in_brackets_is_watched() -> None:
-    listed = USUAL[Call.MEMBER_LIST].replace("127.0.0.1:2", "[127.0.0.1]:2")
-    observations, members = await observe([USUAL | {Call.MEMBER_LIST: listed}] * 2)
+    member_list = USUAL[Call.MEMBER_LIST].replace("127.0.0.1:2", "[127.0.0.1]:2")
+    observations, members = await observe([USUAL | {Call.MEMBER_LIST: member_list}] * 2)
     assert check(observations).nodes["n2"].address == members["n2"].name == "127.0.0.1:2"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("source", [STATUS, MEMBER_LIST, METRICS, CERTIFICATE, DATA_HASH])
 async def test_reader_accepts_any_text(source: str) -> None:
-    usual, _members = await observe([USUAL])
+    baseline, _members = await observe([USUAL])
     for value in ODD_VALUES:
         hashes = ({"hash": value}, {"hash": 1, "compact_revision": value}, {"hash": 1, "header": {"revision": value}})
         for body in (value, *({"response": item, "revision": int("header" not in item)} for item in hashes)):
-            check([*usual, rest(source, json.dumps(body).strip('"'))])
+            check([*baseline, rest(source, json.dumps(body).strip('"'))])
 
 
-async def test_certificate_that_is_valid_until_9999_survives_a_checkpoint_and_a_clock_change() -> None:
-    usual, _members = await observe([USUAL])
-    state = restore(store(shifted(check([*usual, rest(CERTIFICATE, str(LAST_TIME_S))]), 3_600 * NS)))
+async def test_year_9999_expiry_survives_checkpoint_and_clock_change() -> None:
+    baseline, _members = await observe([USUAL])
+    state = restore(store(shifted(check([*baseline, rest(CERTIFICATE, str(LAST_TIME_S))]), 3_600 * NS)))
     certificate = state.observers["127.0.0.1:1"].report.certificate
     assert certificate is not None
     assert certificate.value == Certificate(LAST_TIME_S)
@@ -242,7 +242,7 @@ def test_odd_frames_of_helios_raise_no_exception(capture: list[Observation], dat
     )
 
 
-def test_gateway_with_a_wrong_clock_and_a_huge_uptime_survives_a_checkpoint() -> None:
+def test_wrong_clock_and_huge_uptime_survive_checkpoint() -> None:
     uptime = {"type": "uptime", "data": {"node_id": "n1", "current_uptime": "2562047h"}}
     status = {"type": "status", "data": {"node_id": "n1", "state": "Leader", "term": 1, "peers": []}}
     pong = {"type": "pong", "timestamp": "9999-01-01T00:00:00Z"}

@@ -79,7 +79,7 @@ def bundle(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 @pytest.mark.slow
 @pytest.mark.parametrize("loop", ["asyncio", pytest.param("uvloop", marks=pytest.mark.slow)])
 @pytest.mark.parametrize("platform", ["linux", "darwin"])
-def test_system_certificates_verify_the_server_of_a_client_with_a_certificate(
+def test_system_certificates_verify_server_with_mtls(
     bundle: Path, monkeypatch: pytest.MonkeyPatch, platform: str, loop: str
 ) -> None:
     monkeypatch.setattr(certificates, "sys", Mock(platform=platform))
@@ -87,9 +87,9 @@ def test_system_certificates_verify_the_server_of_a_client_with_a_certificate(
     tls = Tls(cert_file=str(client))
     with asyncio.Runner(loop_factory=import_uvloop().new_event_loop if loop == "uvloop" else None) as runner:
         runner.run(connect(tls))
-        for untrusted in (trustme.CA().issue_cert("127.0.0.1"), AUTHORITY.issue_cert("other.example"), EXPIRED):
+        for untrusted_cert in (trustme.CA().issue_cert("127.0.0.1"), AUTHORITY.issue_cert("other.example"), EXPIRED):
             with pytest.raises(ssl.SSLCertVerificationError):
-                runner.run(connect(tls, untrusted))
+                runner.run(connect(tls, untrusted_cert))
 
 
 async def test_system_certificates_are_not_read_for_each_connection(bundle: Path) -> None:
@@ -136,6 +136,6 @@ async def test_error_of_truststore_without_a_code_is_reported(kind: type[ssl.SSL
 
 
 async def test_ca_file_replaces_the_system_certificates(bundle: Path) -> None:
-    trustme.CA().cert_pem.write_to_path(own := bundle.with_name("own.pem"))
+    trustme.CA().cert_pem.write_to_path(ca_path := bundle.with_name("own.pem"))
     with pytest.raises(ssl.SSLCertVerificationError):
-        await connect(Tls(str(own)))
+        await connect(Tls(str(ca_path)))

@@ -1,4 +1,4 @@
-"""Both programs end without a traceback if their output fails, or if shell completion is asked for wrongly."""
+"""Both commands exit without a traceback on output errors and invalid shell completion requests."""
 
 import errno
 import io
@@ -60,9 +60,9 @@ def test_closed_pipe_is_no_error(line: str) -> None:
     os.close(reading)
     with os.fdopen(writing, "wb") as pipe:
         command = [sys.executable, "-m", "helios_desktop.service", *line.split()]
-        done = subprocess.run(command, stdout=pipe, stderr=subprocess.PIPE)
-    assert done.returncode == 0
-    assert done.stderr == b""
+        process = subprocess.run(command, stdout=pipe, stderr=subprocess.PIPE)
+    assert process.returncode == 0
+    assert process.stderr == b""
 
 
 @pytest.mark.parametrize("name", MAINS)

@@ -36,11 +36,11 @@ def test_secret_in_a_value_is_not_logged(path: Path, text: str) -> None:
         LOG.info("failed: %s", text)
         LOG.info("failed: %s", ValueError(text))
         LOG.error("unexpected error", exc_info=ValueError(text))
-    written = path.read_text("utf-8")
-    assert written.count("failed: ") == 2
-    assert "ValueError" in written
-    assert "hunter2" not in written
-    assert TOKEN not in written
+    log_text = path.read_text("utf-8")
+    assert log_text.count("failed: ") == 2
+    assert "ValueError" in log_text
+    assert "hunter2" not in log_text
+    assert TOKEN not in log_text
 
 
 def test_log_file_is_private_and_has_the_wanted_level(path: Path) -> None:

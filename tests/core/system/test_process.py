@@ -1,4 +1,4 @@
-"""Signals that ask the program to exit, and the environment of child processes."""
+"""Termination signals, and the environment of child processes."""
 
 import signal
 import sys
@@ -23,7 +23,7 @@ def test_hangup_exits_except_with_nohup() -> None:
 
 
 @pytest.mark.parametrize("original", [None, "/opt/lib"])
-def test_child_processes_do_not_get_the_libraries_of_the_package(original: str | None) -> None:
+def test_children_do_not_inherit_bundled_libraries(original: str | None) -> None:
     environment = {"LD_LIBRARY_PATH": "/package/_internal"} | ({"LD_LIBRARY_PATH_ORIG": original} if original else {})
     restore_library_path(environment)
     assert environment.get("LD_LIBRARY_PATH") == original

@@ -1,4 +1,4 @@
-"""Long work in a thread: progress, errors and cancelling."""
+"""Background jobs in threads: progress, errors and cancellation."""
 
 import asyncio
 import threading
@@ -11,11 +11,11 @@ from helios_desktop.core.system.threads import in_thread, is_cancelled, run_with
 
 
 async def test_progress_is_reported_while_the_event_loop_runs() -> None:
-    reported: list[float] = []
+    fractions: list[float] = []
     is_reported = threading.Event()
 
-    def on_progress(done: float) -> None:
-        reported.append(done)
+    def on_progress(fraction: float) -> None:
+        fractions.append(fraction)
         is_reported.set()
 
     def work(progress: Callable[[float], None]) -> int:
@@ -26,7 +26,7 @@ async def test_progress_is_reported_while_the_event_loop_runs() -> None:
 
     assert await run_with_progress(work, progress=on_progress) == 7
     await asyncio.sleep(0)
-    assert reported == [0.5, 1.0]
+    assert fractions == [0.5, 1.0]
 
 
 async def test_error_in_the_thread_is_raised() -> None:
@@ -34,7 +34,7 @@ async def test_error_in_the_thread_is_raised() -> None:
         raise ValueError("no")
 
     with pytest.raises(ValueError, match="no"):
-        await run_with_progress(work, progress=lambda _done: None)
+        await run_with_progress(work, progress=lambda _fraction: None)
 
 
 async def test_cancelled_task_waits_for_its_thread() -> None:
@@ -48,7 +48,7 @@ async def test_cancelled_task_waits_for_its_thread() -> None:
             progress(0.0)
         ended.set()
 
-    task = asyncio.create_task(run_with_progress(work, progress=lambda _done: None))
+    task = asyncio.create_task(run_with_progress(work, progress=lambda _fraction: None))
     await has_begun.wait()
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
@@ -59,13 +59,13 @@ async def test_cancelled_task_waits_for_its_thread() -> None:
 async def test_cancelled_task_interrupts_its_thread_and_waits_for_it() -> None:
     started = threading.Event()
     may_check = threading.Event()
-    seen = list[bool]()
+    interrupt_flags = list[bool]()
 
     def work() -> None:
-        seen.append(is_cancelled.get()())
+        interrupt_flags.append(is_cancelled.get()())
         started.set()
         may_check.wait()
-        seen.append(is_cancelled.get()())
+        interrupt_flags.append(is_cancelled.get()())
 
     task = asyncio.create_task(in_thread(work))
     await asyncio.to_thread(started.wait)
@@ -73,11 +73,11 @@ async def test_cancelled_task_interrupts_its_thread_and_waits_for_it() -> None:
     asyncio.get_running_loop().call_soon(may_check.set)
     await asyncio.wait({task})
     assert task.cancelled()
-    assert seen == [False, True]
+    assert interrupt_flags == [False, True]
 
 
 @pytest.mark.parametrize(("max_yield_s", "turn_s", "continues"), [(600.0, 0.1, False), (0.01, 600.0, True)])
-async def test_job_pauses_while_the_loop_is_in_a_turn_but_not_forever(
+async def test_job_pauses_for_busy_loop_with_timeout(
     monkeypatch: pytest.MonkeyPatch, max_yield_s: float, turn_s: float, *, continues: bool
 ) -> None:
     monkeypatch.setattr(threads, "SLICE_S", 0.0)

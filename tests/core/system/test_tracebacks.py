@@ -1,4 +1,4 @@
-"""Tracebacks in the log have no data, and are short."""
+"""Logged tracebacks omit data values and are truncated."""
 
 import errno
 from collections.abc import Callable

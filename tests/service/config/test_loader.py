@@ -37,9 +37,9 @@ def file(tmp_path: Path) -> Path:
 def refusal(file: Path, text: str, environment: dict[str, str] | None = None) -> str:
     """Return the error message for this text, without the path of the file."""
     file.write_text(text, "utf-8")
-    with pytest.raises(ConfigError) as refused:
+    with pytest.raises(ConfigError) as raised:
         check_config(read_config(file, environment or {}, {}))
-    return str(refused.value).replace(str(file), "FILE")
+    return str(raised.value).replace(str(file), "FILE")
 
 
 def test_default_configuration_is_the_demo_on_loopback() -> None:
@@ -59,7 +59,7 @@ def test_example_configuration_has_the_defaults_and_is_valid(file: Path) -> None
     assert result.config == Config()
 
 
-def test_each_line_of_the_example_configuration_can_be_uncommented(file: Path) -> None:
+def test_example_lines_can_be_uncommented(file: Path) -> None:
     file.write_text(re.sub(r"^# (\w+ = )", r"\1", example_config(), flags=re.MULTILINE), "utf-8")
     assert all(key.title and f"\n{path[1]} = " in file.read_text("utf-8") for path, key in KEYS.items())
     assert changed_keys(Config(), read_config(file, {}, {}).config) == [
@@ -95,15 +95,15 @@ def test_each_key_can_be_set_in_the_file_and_by_a_variable(file: Path) -> None:
     for path, key in KEYS.items():
         other = others.get(path, not key.default if isinstance(key.default, bool) else None)
         other = key.default + 1 if other is None else other
-        written = msgspec.json.encode(other).decode()
-        file.write_text(f"[{path[0]}]\n{path[1]} = {written}\n")
+        value_text = msgspec.json.encode(other).decode()
+        file.write_text(f"[{path[0]}]\n{path[1]} = {value_text}\n")
         assert changed_keys(Config(), read_config(file, {}, {}).config) == [path]
         result = ",".join(other) if isinstance(other, tuple) else str(other)
         by_variable = read_config(None, {variable_name(key.path): result}, {}).config
         assert by_variable == read_config(file, {}, {}).config
 
 
-def test_command_line_overrides_variables_and_variables_override_the_file(file: Path) -> None:
+def test_precedence_of_options_variables_and_file(file: Path) -> None:
     file.write_text("[server]\nport = 1111\n")
     environment = {"HELIOS_GATEWAY_SERVER_PORT": "2222"}
     assert read_config(file, {}, {}).config.server.port == 1111
@@ -122,7 +122,7 @@ def test_relative_paths_start_at_the_configuration_file(file: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "says"),
+    ("text", "message"),
     [
         ("[server]\nhots = 1\n", "FILE, line 2: Unknown key “hots”; did you mean “host”?"),
         ("\n[sever]\nport = 1\n", "FILE, line 2: Unknown key “sever”; did you mean “server”?"),
@@ -164,9 +164,9 @@ def test_relative_paths_start_at_the_configuration_file(file: Path) -> None:
         ('[server]\nhost = """', "FILE, line 2: Unterminated string"),
     ],
 )
-def test_configuration_errors_name_the_line(file: Path, text: str, says: str) -> None:
+def test_configuration_errors_name_the_line(file: Path, text: str, message: str) -> None:
     result = refusal(file, text)
-    assert result.startswith(says)
+    assert result.startswith(message)
     assert "\n" not in result
 
 
@@ -203,7 +203,7 @@ def test_invalid_host_or_origin_is_rejected_with_a_suggestion(file: Path, key: s
 
 
 @pytest.mark.parametrize(
-    ("environment", "says"),
+    ("environment", "message"),
     [
         (
             {"HELIOS_GATEWAY_SERVER_HOTS": "x"},
@@ -215,8 +215,8 @@ def test_invalid_host_or_origin_is_rejected_with_a_suggestion(file: Path, key: s
         ({"HELIOS_GATEWAY_CLUSTER_RANDOM_FAULTS": "x"}, "HELIOS_GATEWAY_CLUSTER_RANDOM_FAULTS must be true or false"),
     ],
 )
-def test_invalid_environment_variable_is_named(file: Path, environment: dict[str, str], says: str) -> None:
-    assert refusal(file, "", environment).startswith(says)
+def test_invalid_environment_variable_is_named(file: Path, environment: dict[str, str], message: str) -> None:
+    assert refusal(file, "", environment).startswith(message)
 
 
 def test_kubernetes_service_variables_are_ignored() -> None:
@@ -251,7 +251,7 @@ def test_inaccessible_path_is_reported_when_it_is_read(file: Path, text: str) ->
         check_files(result)
 
 
-def test_account_path_with_a_null_character_is_reported_as_missing(file: Path) -> None:
+def test_account_path_with_nul_is_reported_missing(file: Path) -> None:
     file.write_text('[accounts]\nfile = "a\\u0000b"')
     with pytest.raises(ConfigError, match=r"accounts\.file: .* does not exist"):
         check_config(read_config(file, {}, {}))
@@ -286,7 +286,7 @@ def test_safe_configurations_can_be_served(read_: LoadedConfig, *, has_accounts:
 
 
 @pytest.mark.parametrize(
-    ("read_", "has_accounts", "says"),
+    ("read_", "has_accounts", "message"),
     [
         (exposed("0.0.0.0"), False, r"refusing to serve on 0\.0\.0\.0: the demo passwords are public"),
         (exposed("0.0.0.0", certificate="c.pem"), False, "or use a loopback address"),
@@ -297,8 +297,8 @@ def test_safe_configurations_can_be_served(read_: LoadedConfig, *, has_accounts:
         (exposed("0.0.0.0", certificate="c.pem"), True, r"no client could connect on 0\.0\.0\.0: add the"),
     ],
 )
-def test_other_machines_need_accounts_and_tls(read_: LoadedConfig, says: str, *, has_accounts: bool) -> None:
-    with pytest.raises(ConfigError, match=says):
+def test_other_machines_need_accounts_and_tls(read_: LoadedConfig, message: str, *, has_accounts: bool) -> None:
+    with pytest.raises(ConfigError, match=message):
         check_exposure(read_, Path("/var/accounts"), has_accounts=has_accounts)
 
 

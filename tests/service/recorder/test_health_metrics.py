@@ -1,4 +1,4 @@
-"""The verdicts as metrics, and what depends on their names: the rules, the dashboard and the docs."""
+"""Prometheus health metrics, and the alert rules, dashboard and docs that depend on their names."""
 
 import json
 import re
@@ -59,8 +59,8 @@ def promtool(*arguments: str | Path, text: str = "") -> None:
     program = find_server("prometheus", "promtool")
     if not program:
         skip_unless_ci(missing("Prometheus"))
-    done = subprocess.run([program, *arguments], input=text, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
+    process = subprocess.run([program, *arguments], input=text, capture_output=True, text=True)
+    assert process.returncode == 0, process.stdout + process.stderr
 
 
 def dashboard_queries() -> list[str]:
@@ -68,9 +68,9 @@ def dashboard_queries() -> list[str]:
     return [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
 
 
-def test_verdicts_are_exported() -> None:
-    found = values(DEGRADED)
-    assert {name: value for name, value in found.items() if value} == {
+def test_health_is_exported() -> None:
+    metrics = values(DEGRADED)
+    assert {name: value for name, value in metrics.items() if value} == {
         **{f"helios_gateway_{check}": 1 for check in Check},
         "helios_gateway_due_notifications webhook": 2,
         "helios_cluster_watched": 1,
@@ -85,19 +85,24 @@ def test_verdicts_are_exported() -> None:
         "helios_member_reachability a reachable": 1,
         "helios_member_reachability b unreachable": 1,
     }
-    assert found["helios_cluster_failure_tolerance"] == found["helios_cluster_health healthy"] == 0
-    assert not [name for name in found if name.startswith("helios_member_role b")]
+    assert metrics["helios_cluster_failure_tolerance"] == metrics["helios_cluster_health healthy"] == 0
+    assert not [name for name in metrics if name.startswith("helios_member_role b")]
 
 
-def test_cluster_of_other_recorders_has_no_verdicts() -> None:
+def test_remote_cluster_has_no_health_metrics() -> None:
     assert values(ClusterReadiness({}, {}, is_watched=False, is_alerting=False)) == dict.fromkeys(DUTIES, 0)
 
 
-def test_each_fault_that_lasts_is_exported_and_brief_slowness_is_a_notice() -> None:
-    more = Fault(cause="frozen", node="a", since_ns=1, until_ns=2), Fault(cause="slow_disk", node="c", since_ns=1)
-    incident = msgspec.structs.replace(STOPPED, faults=(*STOPPED.faults, *more))
-    found = [name.split()[1:] for name in values(replace(DEGRADED, incidents=(incident,))) if "incidents" in name]
-    assert found == [["stopped", "warning"], ["slow_disk", "notice"]]
+def test_ongoing_faults_exported_and_brief_slowness_is_notice() -> None:
+    extra_faults = (
+        Fault(cause="frozen", node="a", since_ns=1, until_ns=2),
+        Fault(cause="slow_disk", node="c", since_ns=1),
+    )
+    incident = msgspec.structs.replace(STOPPED, faults=(*STOPPED.faults, *extra_faults))
+    incident_labels = [
+        name.split()[1:] for name in values(replace(DEGRADED, incidents=(incident,))) if "incidents" in name
+    ]
+    assert incident_labels == [["stopped", "warning"], ["slow_disk", "notice"]]
 
 
 @pytest.mark.parametrize(
@@ -109,9 +114,9 @@ def test_each_fault_that_lasts_is_exported_and_brief_slowness_is_a_notice() -> N
     ids=["unknown", "old"],
 )
 def test_unknown_is_neither_zero_nor_the_last_value(readiness: ClusterReadiness) -> None:
-    found = values(readiness)
-    assert found["helios_gateway_observing"] == (not readiness.problems)
-    assert [name for name in found if not name.startswith("helios_gateway_")] == DUTIES
+    metrics = values(readiness)
+    assert metrics["helios_gateway_observing"] == (not readiness.problems)
+    assert [name for name in metrics if not name.startswith("helios_gateway_")] == DUTIES
 
 
 @pytest.mark.real_server
@@ -134,18 +139,18 @@ def test_queries_of_the_dashboard_are_valid(tmp_path: Path) -> None:
 def test_rules_and_dashboard_use_only_series_that_exist() -> None:
     rules = re.findall(r"expr: (.*helios_.*)", (SHIPPED / "helios-rules.yml").read_text("utf-8"))
     assert rules
-    exported = samples(DEGRADED)
+    exported_samples = samples(DEGRADED)
     for query in (*rules, *dashboard_queries()):
         selectors = re.findall(r"(helios_\w+)(\{.*?\})?", query)
-        grouped = set(re.findall(r"\w+", " ".join(re.findall(r"by \((.*?)\)", query)))) - {"instance"}
+        group_labels = set(re.findall(r"\w+", " ".join(re.findall(r"by \((.*?)\)", query)))) - {"instance"}
         assert selectors, query
         for name, matchers in selectors:
-            labels = grouped | set(re.findall(r"(\w+)[=!]", matchers))
+            labels = group_labels | set(re.findall(r"(\w+)[=!]", matchers))
             equal = set(re.findall(r'(\w+)="(.*?)"', matchers))
-            series = [item.labels for item in exported if item.name == name]
+            series = [item.labels for item in exported_samples if item.name == name]
             assert any(labels <= item.keys() and equal <= item.items() for item in series), query
 
 
-def test_all_verdicts_are_documented() -> None:
+def test_all_health_metrics_are_documented() -> None:
     page = (ROOT / "docs/reference/server.md").read_text("utf-8")
     assert set(re.findall(r"`(helios_\w+)`", page)) == set(DESCRIPTIONS)

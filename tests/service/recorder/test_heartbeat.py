@@ -1,4 +1,4 @@
-"""The heartbeat, over a real HTTP server, with seconds that the test counts."""
+"""Heartbeat delivery to a real HTTP server, using a simulated clock."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -36,7 +36,7 @@ async def seconds_with_heartbeat(switch: Chat, is_ready: Callable[[int], bool], 
     return seconds
 
 
-async def test_heartbeat_is_sent_only_while_ready_and_not_for_a_moment_between_problems(switch: Chat) -> None:
+async def test_heartbeat_requires_sustained_readiness(switch: Chat) -> None:
     seconds = await seconds_with_heartbeat(switch, lambda now: 5 <= now < 70 or 75 <= now < 100 or now >= 200, 330)
     assert seconds == [65, 260, 320]
 
@@ -46,14 +46,12 @@ async def test_recorder_in_a_crash_loop_sends_no_heartbeat(switch: Chat) -> None
         assert not await seconds_with_heartbeat(switch, lambda _now: True, life_s)
 
 
-async def test_failed_heartbeat_is_retried_and_logged_once_without_its_url(
-    switch: Chat, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_failure_is_retried_and_logged_once_without_url(switch: Chat, caplog: pytest.LogCaptureFixture) -> None:
     switch.responses.extend(web.Response(status=503) for _ in range(2))
     assert await seconds_with_heartbeat(switch, lambda _now: True, 160) == [60, 70, 80, 140]
-    (logged,) = (record.getMessage() for record in caplog.records if record.name.startswith("helios"))
-    assert "503" in logged
-    assert KEY not in logged
+    (message,) = (record.getMessage() for record in caplog.records if record.name.startswith("helios"))
+    assert "503" in message
+    assert KEY not in message
 
 
 async def test_test_alert_sends_no_heartbeat_and_repr_hides_its_url(switch: Chat) -> None:

@@ -20,13 +20,13 @@ def released() -> Iterator[threading.Event]:
 
 
 @pytest.mark.slow
-async def test_dns_lookups_that_hang_delay_no_other_name_and_are_not_repeated(
+async def test_hung_dns_lookups_are_isolated_and_deduplicated(
     released: threading.Event, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    asked: list[str] = []
+    queried_hosts: list[str] = []
 
     def look_up(host: str, *_rest: Any) -> list[str]:
-        asked.append(host)
+        queried_hosts.append(host)
         if host != "webhook":
             released.wait(60)
             raise socket.gaierror(socket.EAI_AGAIN, "no response")
@@ -44,12 +44,12 @@ async def test_dns_lookups_that_hang_delay_no_other_name_and_are_not_repeated(
     assert not any(task.done() for task in second)
     released.set()
     assert {type(error) for error in await asyncio.gather(*second, return_exceptions=True)} == {socket.gaierror}
-    assert sorted(asked) == sorted([*names, "webhook"])
+    assert sorted(queried_hosts) == sorted([*names, "webhook"])
 
 
 async def test_long_work_in_threads_delays_no_other(released: threading.Event) -> None:
     isolate_blocking_calls(asyncio.get_running_loop())
-    blocked = asyncio.gather(*(asyncio.to_thread(released.wait, 30) for _request in range(40)))
+    blocked_jobs = asyncio.gather(*(asyncio.to_thread(released.wait, 30) for _request in range(40)))
     await asyncio.sleep(0)
     await asyncio.to_thread(released.set)
-    assert all(await blocked)
+    assert all(await blocked_jobs)

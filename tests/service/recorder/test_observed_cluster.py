@@ -1,4 +1,4 @@
-"""The gateway in front of a real cluster: simulated nodes with a gateway each, which only it connects to."""
+"""The gateway as the sole client of a cluster of simulated nodes, each with its own gateway."""
 
 import asyncio
 import math
@@ -99,7 +99,7 @@ class Observed:
 
 
 @pytest.fixture
-async def observed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Observed]:
+async def harness(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Observed]:
     monkeypatch.setenv(DATA_HOME, str(tmp_path))
     nodes = SimulatedCluster(Simulation(seed=7, nodes=3, is_stable=True), now_ns=make_clock())
     options = GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2))
@@ -132,60 +132,60 @@ async def connected(url: str, query: str = "") -> AsyncIterator[aiohttp.ClientWe
         yield socket
 
 
-async def test_clients_of_the_documented_api_get_status_and_inferred_changes(observed: Observed) -> None:
-    async with observed.serving():
-        leader = observed.cluster.main_node()
-        other = next(node for node in observed.nodes.members() if node != leader)
-        async with connected(observed.url) as socket, connected(observed.url, f"&node={other}") as other_socket:
+async def test_documented_api_gets_status_and_inferred_changes(harness: Observed) -> None:
+    async with harness.serving():
+        leader = harness.cluster.main_node()
+        other = next(node for node in harness.nodes.members() if node != leader)
+        async with connected(harness.url) as socket, connected(harness.url, f"&node={other}") as other_socket:
             status = await next_of(socket, "status")
             assert status["data"]["node_id"] == status["data"]["leader"] == leader
             assert status["data"]["state"] == "Leader"
             assert status["simulated"] is False
             assert ("inferred" in status) is False
-            assert sorted([leader, *status["data"]["peers"]]) == list(observed.nodes.members())
-            await observed.nodes.apply(Transfer(other))
+            assert sorted([leader, *status["data"]["peers"]]) == list(harness.nodes.members())
+            await harness.nodes.apply(Transfer(other))
             change = await next_of(other_socket, "state_change", new_state="Leader")
             assert change["inferred"] is True
             assert change["data"]["term"] > status["data"]["term"]
 
 
-async def test_errors_of_a_node_are_passed_on(observed: Observed) -> None:
-    async with observed.serving():
-        leader = observed.cluster.main_node()
-        async with connected(observed.url) as socket, connected(observed.url, f"&node={leader}") as named:
+async def test_errors_of_a_node_are_passed_on(harness: Observed) -> None:
+    async with harness.serving():
+        leader = harness.cluster.main_node()
+        async with connected(harness.url) as socket, connected(harness.url, f"&node={leader}") as node_socket:
             await next_of(socket, "status")
-            await next_of(named, "status")
+            await next_of(node_socket, "status")
             for text in ("disk full", "disk full", "no route"):
-                observed.nodes._notify(NodeEvent(leader, ServerError(text)))
-                for client in (socket, named):
+                harness.nodes._notify(NodeEvent(leader, ServerError(text)))
+                for client in (socket, node_socket):
                     assert (await next_of(client, "error"))["data"] == {"error": text}
 
 
 @pytest.mark.parametrize("seed", range(8))
-async def test_demo_server_starts_with_node1_as_leader_and_has_no_empty_latency(seed: int) -> None:
+async def test_demo_starts_with_node1_leader_and_latency(seed: int) -> None:
     cluster = simulate(ClusterSettings(seed=seed))
     assert cluster.admin(RestCall.STATUS, "node1")["node"].state == "Leader"
     assert [node for node in cluster.members() if cluster.latency(node)] == ["node1"]
 
 
 @pytest.mark.slow
-async def test_status_of_a_stopped_node_is_not_invented(observed: Observed) -> None:
-    async with observed.serving():
-        leader = observed.cluster.main_node()
-        async with connected(observed.url, f"&node={leader}") as asked:
-            await observed.nodes.apply(Stop(leader))
-            error = await next_of(asked, "error")
+async def test_status_of_a_stopped_node_is_not_invented(harness: Observed) -> None:
+    async with harness.serving():
+        leader = harness.cluster.main_node()
+        async with connected(harness.url, f"&node={leader}") as node_socket:
+            await harness.nodes.apply(Stop(leader))
+            error = await next_of(node_socket, "error")
             assert error["data"]["error"].startswith(f"no status from {leader} since 20")
-            await observed.nodes.apply(Start(leader))
-            assert (await next_of(asked, "status"))["data"]["node_id"] == leader
+            await harness.nodes.apply(Start(leader))
+            assert (await next_of(node_socket, "status"))["data"]["node_id"] == leader
 
 
 @pytest.mark.slow
-async def test_client_without_a_node_follows_the_leader_through_a_complete_outage(observed: Observed) -> None:
-    async with observed.serving() as gateway, connected(observed.url) as socket:
+async def test_default_client_follows_leader_through_outage(harness: Observed) -> None:
+    async with harness.serving() as gateway, connected(harness.url) as socket:
         old = (await next_of(socket, "status", state="Leader"))["data"]
         assert gateway.hub.client_count(old["node_id"]) == 1
-        await observed.nodes.apply(Stop(old["node_id"]))
+        await harness.nodes.apply(Stop(old["node_id"]))
         new = (await next_of(socket, "state_change", new_state="Leader"))["data"]
         assert new["node_id"] != old["node_id"]
         assert new["term"] > old["term"]
@@ -193,14 +193,14 @@ async def test_client_without_a_node_follows_the_leader_through_a_complete_outag
         await next_of(socket, "status_update", node_id=new["node_id"])
         await next_of(socket, "status", node_id=new["node_id"], state="Leader")
         for node in old["peers"]:
-            await observed.nodes.apply(Stop(node))
+            await harness.nodes.apply(Stop(node))
         await next_of(socket, "state_change", old_state="Leader", new_state="Unknown", node_id=new["node_id"])
-        await until(lambda: not any(map(observed.cluster.is_running, observed.nodes.members())))
-        async with connected(observed.url) as late:
-            assert (await late.receive_json())["type"] == "error"
-            for node in observed.nodes.members():
-                await observed.nodes.apply(Start(node))
-            for client in (socket, late):
+        await until(lambda: not any(map(harness.cluster.is_running, harness.nodes.members())))
+        async with connected(harness.url) as late_socket:
+            assert (await late_socket.receive_json())["type"] == "error"
+            for node in harness.nodes.members():
+                await harness.nodes.apply(Start(node))
+            for client in (socket, late_socket):
                 await next_of(client, "state_change", new_state="Leader")
                 await next_of(client, "status", state="Leader")
 
@@ -216,53 +216,49 @@ async def test_client_can_connect_before_any_member_is_known(tmp_path: Path, mon
 
 
 @pytest.mark.slow
-async def test_page_lists_recorded_incidents_with_advice_after_a_restart(observed: Observed, tmp_path: Path) -> None:
+async def test_page_lists_incidents_and_advice_after_restart(harness: Observed, tmp_path: Path) -> None:
     def advised() -> list[tuple[str, bool]]:
-        overview = observed.cluster.overview() or {}
+        overview = harness.cluster.overview() or {}
         pairs = zip(overview["incidents"], overview["advice"], strict=True)
         return [(row["text"].split()[0], row["is_open"]) for row, steps in pairs if steps]
 
-    async with observed.serving():
-        follower = next(node for node in observed.nodes.members() if node != observed.cluster.main_node())
-        await observed.nodes.apply(Stop(follower))
+    async with harness.serving():
+        follower = next(node for node in harness.nodes.members() if node != harness.cluster.main_node())
+        await harness.nodes.apply(Stop(follower))
         await until(lambda: (follower, True) in advised())
-    await observed.nodes.apply(Start(follower))
-    observed.cluster = ObservedCluster(observed.cluster._config, SettingsFile(tmp_path))
-    async with observed.serving():
+    await harness.nodes.apply(Start(follower))
+    harness.cluster = ObservedCluster(harness.cluster._config, SettingsFile(tmp_path))
+    async with harness.serving():
         await until(lambda: (follower, False) in advised())
 
 
 @pytest.mark.slow
-async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> None:
-    async with observed.serving():
-        leader = observed.cluster.main_node()
-        async with watching(observed.url) as monitor:
+async def test_desktop_app_sees_what_the_gateway_sees(harness: Observed) -> None:
+    async with harness.serving():
+        leader = harness.cluster.main_node()
+        async with watching(harness.url) as monitor:
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
             assert monitor.state.health.leader == leader
             assert len(monitor.state.observers) == 3, "the connections are those of the gateway"
-            await observed.nodes.apply(Stop(leader))
+            await harness.nodes.apply(Stop(leader))
             await until(lambda: any(incident.node == leader for incident in monitor.state.open_incidents))
             assert monitor.state.health.leader != leader
 
 
 @pytest.mark.slow
-async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
-    observed: Observed, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_app_accepts_older_gateway_checkpoint(harness: Observed, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION - 1}")
     monkeypatch.setattr(projection_writer, "FOLD_VERSION", FOLD_VERSION - 1)
     monkeypatch.delattr("helios_desktop.core.monitor.feeds.restore_checked")
-    async with observed.serving(), watching(observed.url) as monitor:
+    async with harness.serving(), watching(harness.url) as monitor:
         await until(lambda: assess(monitor.state).level is Health.HEALTHY)
         assert monitor.is_relayed
-        assert monitor.state.health.leader == observed.cluster.main_node()
+        assert monitor.state.health.leader == harness.cluster.main_node()
 
 
-async def test_desktop_app_is_asked_to_update_by_a_later_gateway(
-    observed: Observed, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_newer_gateway_asks_app_to_update(harness: Observed, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(observed_cluster, "PROTOCOL", f"helios-observations-{FOLD_VERSION + 1}")
-    async with observed.serving(), watching(observed.url) as monitor:
+    async with harness.serving(), watching(harness.url) as monitor:
         await until(
             lambda: any(item.connection.cause is Cause.UPDATE_NEEDED for item in monitor.state.observers.values())
         )
@@ -273,10 +269,10 @@ async def test_desktop_app_is_asked_to_update_by_a_later_gateway(
 
 
 @pytest.mark.slow
-async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:
+async def test_app_shows_unknown_until_gateway_recovers(harness: Observed) -> None:
     async with AsyncExitStack() as stack:
-        async with observed.serving():
-            monitor = await stack.enter_async_context(watching(observed.url))
+        async with harness.serving():
+            monitor = await stack.enter_async_context(watching(harness.url))
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
         await until(lambda: assess(monitor.state).level is Health.UNKNOWN)
         await until(lambda: all("refused" in item.connection.detail for item in monitor.state.observers.values()))
@@ -284,15 +280,13 @@ async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observ
             "only the gateway refuses connections"
         )
         assert not monitor.state.open_incidents, "nothing shows that a member is lost"
-        async with observed.serving():
+        async with harness.serving():
             monitor.reconnect_now()
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
 
 
 @pytest.mark.slow
-async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
-    observed: Observed, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_stuck_monitor_is_never_reported_healthy(harness: Observed, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(timers, "_RECEIVE_TIMEOUT_NS", 2 * NS)
     monkeypatch.setattr(connection, "PING_INTERVAL_S", 0.2)
     monkeypatch.setattr("helios_desktop.core.cluster.state.STALE_AFTER_NS", 3 * NS)
@@ -301,24 +295,24 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
     def headline() -> str:
         return ["", *re.findall("^(Healthy|Unknown)", terminal.getvalue(), re.MULTILINE)][-1]
 
-    async with observed.serving(), connected(observed.url) as socket:
-        config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+    async with harness.serving(), connected(harness.url) as socket:
+        config = ClusterConfig("Test", (parse_address(harness.url),), ADMIN)
         monitor = live_monitor(config)
         async with in_background(show_overview(monitor, out=terminal, err=StringIO()), "showing"):
             await until(lambda: headline() == "Healthy")
             with monkeypatch.context() as stuck:
-                stuck.setattr(observed.cluster._monitor, "_on_observation", lambda _observation: None)
+                stuck.setattr(harness.cluster._monitor, "_on_observation", lambda _observation: None)
                 stuck.setattr(DirectFeed, "_flush", lambda _feed: None)
                 await until(lambda: headline() == "Unknown")
                 assert (await next_of(socket, "error"))["data"]["error"].startswith("no status from ")
-                assert (observed.cluster.overview() or {})["health"] == "unknown"
-                assert (observed.cluster.overview() or {})["writes"] == "unknown"
+                assert (harness.cluster.overview() or {})["health"] == "unknown"
+                assert (harness.cluster.overview() or {})["writes"] == "unknown"
                 assert assess(monitor.state).level is Health.UNKNOWN
             await until(lambda: headline() == "Healthy")
 
 
-async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_state(
-    observed: Observed, monkeypatch: pytest.MonkeyPatch
+async def test_app_gets_state_if_connected_before_journal_opens(
+    harness: Observed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     is_open = asyncio.Event()
 
@@ -327,7 +321,7 @@ async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_sta
         await watch(*arguments, **options)
 
     monkeypatch.setattr(observed_cluster, "watch", watch_later)
-    gateway = Gateway({"orders": observed.cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    gateway = Gateway({"orders": harness.cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with gateway.serving(), watching(gateway.ports[""].url) as monitor:
         await until(lambda: any(gateway.hub._channels.values()))
         is_open.set()
@@ -335,9 +329,9 @@ async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_sta
 
 
 @pytest.mark.slow
-async def test_history_can_be_read_while_the_gateway_has_no_data(observed: Observed, tmp_path: Path) -> None:
-    async with observed.serving():
-        config = ClusterConfig("behind", (parse_address(observed.url),), ADMIN)
+async def test_history_can_be_read_while_the_gateway_has_no_data(harness: Observed, tmp_path: Path) -> None:
+    async with harness.serving():
+        config = ClusterConfig("behind", (parse_address(harness.url),), ADMIN)
         behind = ObservedCluster(config, SettingsFile(tmp_path))
         running = asyncio.create_task(behind.run())
         await until(lambda: len(behind.members()) == 3 and behind.last_tick_s < math.inf)
@@ -352,52 +346,52 @@ async def test_history_can_be_read_while_the_gateway_has_no_data(observed: Obser
         await asyncio.wait({running})
 
 
-async def test_cluster_is_recorded_while_no_client_is_connected(observed: Observed) -> None:
-    async with observed.serving():
-        leader = observed.cluster.main_node()
-        await observed.nodes.apply(Stop(leader))
-        await until(lambda: not observed.cluster.is_running(leader))
-    (journal,) = observed.journals.glob("*.journal")
+async def test_cluster_is_recorded_while_no_client_is_connected(harness: Observed) -> None:
+    async with harness.serving():
+        leader = harness.cluster.main_node()
+        await harness.nodes.apply(Stop(leader))
+        await until(lambda: not harness.cluster.is_running(leader))
+    (journal,) = harness.journals.glob("*.journal")
     with JournalReader(journal) as reader:
         types = {row.type for row in reader.rows(range(reader.first_event(), reader.end_event())).values()}
     assert "leader_lost" in types or "leader_change" in types
 
 
 @pytest.mark.slow
-async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp_path: Path) -> None:
+async def test_authorized_user_can_fetch_history(harness: Observed, tmp_path: Path) -> None:
     part = tmp_path / "part.helios"
     now_ns = time.time_ns()
-    async with observed.serving() as gateway:
-        config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
+    async with harness.serving() as gateway:
+        config = ClusterConfig("Test", (parse_address(harness.url),), ADMIN)
         out = tmp_path / "night.helios"
         assert await fetch(config, FetchOptions(out), now_ns=time.time_ns, err=StringIO()) == 0
         assert not list(out.parent.glob(".*.parts"))
         viewer = GatewayClient(Endpoint(config.address, Credentials("viewer", "viewer123")))
         try:
             token = (await viewer.log_in(LOGIN_PATHS[0])).token
-            with pytest.raises(CallError) as refused:
+            with pytest.raises(CallError) as raised:
                 await viewer.download_recording(token, now_ns - NS, now_ns, part)
-            assert refused.value.failure.cause is Cause.NOT_ADMIN
+            assert raised.value.failure.cause is Cause.NOT_ADMIN
             gateway.access.rules = replace(gateway.access.rules, readonly_may_watch=True)
             assert not await viewer.download_recording(token, now_ns - 2 * NS, now_ns - NS, part)
         finally:
             await viewer.close()
     assert not part.exists()
-    (journal,) = observed.journals.glob("*.journal")
-    with JournalReader(out) as fetched, JournalReader(journal) as recorded:
-        observations = [item for _seq, item in fetched.observations()]
+    (journal,) = harness.journals.glob("*.journal")
+    with JournalReader(out) as fetched_reader, JournalReader(journal) as source_reader:
+        observations = [item for _seq, item in fetched_reader.observations()]
         assert observations
-        assert observations == [item for _seq, item in recorded.observations()][: len(observations)]
+        assert observations == [item for _seq, item in source_reader.observations()][: len(observations)]
 
 
-async def test_download_signs_in_again_if_its_token_has_ended(observed: Observed, tmp_path: Path) -> None:
-    async with observed.serving() as gateway, open_download(Endpoint(parse_address(observed.url), ADMIN)) as download:
+async def test_download_signs_in_again_if_its_token_has_ended(harness: Observed, tmp_path: Path) -> None:
+    async with harness.serving() as gateway, open_download(Endpoint(parse_address(harness.url), ADMIN)) as download:
         gateway._auth.revoke_all()
         assert not await download(1, 2, tmp_path / "part.helios")
 
 
 async def test_interrupted_download_is_no_error_of_the_gateway(
-    observed: Observed, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    harness: Observed, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     files: list[Path] = []
 
@@ -407,10 +401,10 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
             file.truncate(256 << 20)
         return True
 
-    observed.cluster.extras = BackendExtensions(write_recording=write_large_file)
-    async with observed.serving(), aiohttp.ClientSession() as http:
-        headers = {"Authorization": f"Bearer {await log_in(observed.url)}"}
-        response = await http.get(f"{observed.url}/api/recording?since=1&until=2", headers=headers)
+    harness.cluster.extras = BackendExtensions(write_recording=write_large_file)
+    async with harness.serving(), aiohttp.ClientSession() as http:
+        headers = {"Authorization": f"Bearer {await log_in(harness.url)}"}
+        response = await http.get(f"{harness.url}/api/recording?since=1&until=2", headers=headers)
         await response.content.readany()
         response.close()
         await until(lambda: not files[0].exists())
@@ -419,27 +413,27 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])
-async def test_history_needs_the_permission_to_watch(observed: Observed, path: str) -> None:
+async def test_history_needs_the_permission_to_watch(harness: Observed, path: str) -> None:
     now_ns = time.time_ns()
     recording = f"/api/recording?since={now_ns - NS}&until={now_ns}"
-    async with observed.serving(), aiohttp.ClientSession() as http:
+    async with harness.serving(), aiohttp.ClientSession() as http:
 
-        async def answered(token: str, what: str) -> int:
+        async def answered(token: str, resource: str) -> int:
             headers = {"Authorization": f"Bearer {token}"} if token else {}
-            async with http.get(f"{observed.url}{path}{what}", headers=headers) as answer:
+            async with http.get(f"{harness.url}{path}{resource}", headers=headers) as answer:
                 return answer.status
 
         async def refusal(protocols: tuple[str, ...]) -> int | None:
             """Return the status of the handshake if it failed, otherwise with which code the first message closes."""
             try:
-                async with http.ws_connect(f"{observed.url}{path}/ws/cluster", protocols=protocols) as socket:
+                async with http.ws_connect(f"{harness.url}{path}/ws/cluster", protocols=protocols) as socket:
                     assert (await socket.receive()).type is aiohttp.WSMsgType.CLOSE
                     return socket.close_code
             except aiohttp.WSServerHandshakeError as error:
                 return error.status
 
-        admin = await log_in(observed.url)
-        viewer = await log_in(observed.url, "viewer", "viewer123")
+        admin = await log_in(harness.url)
+        viewer = await log_in(harness.url, "viewer", "viewer123")
         assert await answered(admin, recording) in {200, 204}
         assert await answered(viewer, recording) == 403
         for token in ("", *forgeries(admin).values()):
@@ -447,15 +441,15 @@ async def test_history_needs_the_permission_to_watch(observed: Observed, path: s
             assert await answered(token, f"{recording}&token={admin}") == 401, "tokens in addresses end in logs"
         for protocol in (PROTOCOL, "helios-overview"):
             for token in ("", viewer, *forgeries(admin).values()):
-                offered = (protocol, *([f"bearer.{token}"] if token else []))
-                assert await refusal(offered) in {401, 403, 4401, 4403}
+                subprotocols = (protocol, *([f"bearer.{token}"] if token else []))
+                assert await refusal(subprotocols) in {401, 403, 4401, 4403}
 
 
-async def test_each_cluster_has_a_path_with_its_name(observed: Observed) -> None:
-    async with observed.serving():
-        async with connected(f"{observed.url}/clusters/orders") as socket:
+async def test_each_cluster_has_a_path_with_its_name(harness: Observed) -> None:
+    async with harness.serving():
+        async with connected(f"{harness.url}/clusters/orders") as socket:
             await next_of(socket, "status")
-        async with aiohttp.ClientSession() as http, http.get(f"{observed.url}/clusters/billing/ws/cluster") as answer:
+        async with aiohttp.ClientSession() as http, http.get(f"{harness.url}/clusters/billing/ws/cluster") as answer:
             assert answer.status == 404
 
 
@@ -474,18 +468,18 @@ async def test_incomplete_login_is_an_error_at_the_start() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])
-async def test_openapi_document_has_only_paths_that_exist(observed: Observed, path: str) -> None:
-    async with observed.serving(), aiohttp.ClientSession() as http:
-        async with http.get(f"{observed.url}{path}/openapi.json") as answer:
+async def test_openapi_document_has_only_paths_that_exist(harness: Observed, path: str) -> None:
+    async with harness.serving(), aiohttp.ClientSession() as http:
+        async with http.get(f"{harness.url}{path}/openapi.json") as answer:
             document = await answer.json()
         (server,) = document["servers"]
         assert server["url"] == (path or "/")
         assert "/ws/cluster" in document["paths"]
         for name, methods in document["paths"].items():
             for method in methods:
-                async with http.request(method, f"{observed.url}{path}{name}") as answer:
+                async with http.request(method, f"{harness.url}{path}{name}") as answer:
                     assert answer.status != 404, name
-        async with http.get(f"{observed.url}{path}/asyncapi.json") as answer:
+        async with http.get(f"{harness.url}{path}/asyncapi.json") as answer:
             assert (await answer.json())["servers"]["gateway"].get("pathname", "") == path
 
 
@@ -500,16 +494,16 @@ async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
         url = gateway.ports["node1"].url
         headers = {"Authorization": f"Bearer {await log_in(url)}"}
         async with http.get(f"{url}/api/clusters", headers=headers) as answer:
-            listed = (await answer.json())["clusters"]
-        assert [cluster["name"] for cluster in listed] == list(names)
-        for number, cluster in enumerate(listed, 1):
+            entries = (await answer.json())["clusters"]
+        assert [cluster["name"] for cluster in entries] == list(names)
+        for number, cluster in enumerate(entries, 1):
             async with http.ws_connect(f"{url}{cluster['path']}/ws/cluster", headers=headers) as socket:
                 assert len((await next_of(socket, "status"))["data"]["peers"]) == number - 1
 
 
 @pytest.mark.slow
 async def test_desktop_app_downloads_missing_history(
-    observed: Observed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    harness: Observed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 2 * NS)
     monkeypatch.setattr("helios_desktop.core.monitor.monitor.HISTORY_NS", 60 * NS)
@@ -517,11 +511,11 @@ async def test_desktop_app_downloads_missing_history(
     config = ClusterConfig("orders", (), ADMIN)
 
     async def restart_leader() -> None:
-        leader = observed.cluster.main_node()
-        await observed.nodes.apply(Stop(leader))
-        await until(lambda: not observed.cluster.is_running(leader))
-        await observed.nodes.apply(Start(leader))
-        await until(lambda: observed.cluster.is_running(leader))
+        leader = harness.cluster.main_node()
+        await harness.nodes.apply(Stop(leader))
+        await until(lambda: not harness.cluster.is_running(leader))
+        await harness.nodes.apply(Start(leader))
+        await until(lambda: harness.cluster.is_running(leader))
 
     async def work() -> None:
         """Run the app until it has the whole history."""
@@ -534,43 +528,45 @@ async def test_desktop_app_downloads_missing_history(
             # The first jump is to the checkpoint of the gateway.
             await until(lambda: len(jumps) > 1 and not gaps_of(journal))
 
-    async with observed.serving():
-        config = replace(config, addresses=(parse_address(observed.url),))
+    async with harness.serving():
+        config = replace(config, addresses=(parse_address(harness.url),))
         journal = journal_of(config, folder)
         for _day in range(3):
             await restart_leader()
             await work()
-    (recorded,) = observed.journals.glob("*.journal")
-    with JournalReader(recorded) as reader, JournalReader(journal) as fetched:
-        observations = [item for _seq, item in fetched.observations()]
+    (gateway_journal,) = harness.journals.glob("*.journal")
+    with JournalReader(gateway_journal) as reader, JournalReader(journal) as fetched_reader:
+        observations = [item for _seq, item in fetched_reader.observations()]
         assert observations == [item for _seq, item in reader.observations()][: len(observations)]
-        events = types_of(fetched)
+        events = types_of(fetched_reader)
         assert events == types_of(reader)[: len(events)]
-        ends = [[seq for seq, _one in of.observations()][len(observations) - 1] for of in (fetched, reader)]
-        here = position_at(fetched, ends[0]).projection
-        there = position_at(reader, ends[1]).projection
-        assert here.state == there.state
-        assert new_samples(here.series, {}) == new_samples(there.series, {})
+        ends = [
+            [seq for seq, _observation in of.observations()][len(observations) - 1] for of in (fetched_reader, reader)
+        ]
+        local_projection = position_at(fetched_reader, ends[0]).projection
+        gateway_projection = position_at(reader, ends[1]).projection
+        assert local_projection.state == gateway_projection.state
+        assert new_samples(local_projection.series, {}) == new_samples(gateway_projection.series, {})
     with closing(open_journal(journal)) as connection:
         check_whole(connection)
 
 
 @pytest.mark.slow
-async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed) -> None:
-    cluster = observed.cluster
-    async with observed.serving() as gateway:
-        failed = cluster._monitor
-        assert failed is not None
+async def test_error_in_one_cluster_does_not_stop_the_gateway(harness: Observed) -> None:
+    cluster = harness.cluster
+    async with harness.serving() as gateway:
+        failed_monitor = cluster._monitor
+        assert failed_monitor is not None
 
         def fail(*_arguments: object) -> None:
             raise RuntimeError("broken on purpose")
 
-        failed.listen(fail)
-        await until(lambda: cluster._monitor is not failed)
-        assert not any(map(cluster.is_running, observed.nodes.members()))
+        failed_monitor.listen(fail)
+        await until(lambda: cluster._monitor is not failed_monitor)
+        assert not any(map(cluster.is_running, harness.nodes.members()))
         assert "internal error" in str(cluster.overview())
         assert gateway.health.is_alive()
-        await until(lambda: all(map(cluster.is_running, observed.nodes.members())))
+        await until(lambda: all(map(cluster.is_running, harness.nodes.members())))
         assert not gateway.failed.is_set()
 
 
@@ -581,34 +577,34 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
     async def fail(*_arguments: object, **_options: object) -> None:
         raise RuntimeError("broken on purpose")
 
-    sent = asyncio.Queue[Notification]()
+    notifications = asyncio.Queue[Notification]()
     monkeypatch.setattr(observed_cluster, "watch", fail)
-    monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", lambda *arguments: sent.put(arguments[-1]))
+    monkeypatch.setattr(
+        "helios_desktop.core.alerts.notifier.deliver", lambda *arguments: notifications.put(arguments[-1])
+    )
     (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
     monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
     monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {"observer_lost": 0.0})
     monkeypatch.setenv(DATA_HOME, str(tmp_path))
     cluster = ObservedCluster(ClusterConfig("orders", (parse_address("n1:8080"),), ADMIN), SettingsFile(tmp_path))
     async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
-        assert (await sent.get()).id.startswith("orders-observer_lost-")
+        assert (await notifications.get()).id.startswith("orders-observer_lost-")
 
 
-async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
-    observed: Observed, tmp_path: Path
-) -> None:
-    async with observed.serving():
-        addresses = (parse_address(observed.url),)
+async def test_name_and_label_apply_unless_overridden(harness: Observed, tmp_path: Path) -> None:
+    async with harness.serving():
+        addresses = (parse_address(harness.url),)
         monitors = list[Monitor]()
         config = ClusterConfig(short_name(addresses), addresses, ADMIN)
         async with (
             in_background(watch(config, tmp_path / "app", make_clock(), monitors.append, print), "watch"),
-            watching(observed.url) as named,
+            watching(harness.url) as named_monitor,
         ):
-            await until(lambda: bool(monitors and monitors[0].state.members and named.state.members))
+            await until(lambda: bool(monitors and monitors[0].state.members and named_monitor.state.members))
     assert monitors[0].config.name == "orders"
     assert monitors[0].config.environment == "PROD"
-    assert named.config.name == "Test"
-    assert named.config.environment == "PROD"
+    assert named_monitor.config.name == "Test"
+    assert named_monitor.config.environment == "PROD"
     with JournalReader(journal_of(config, tmp_path / "app")) as reader:
         assert reader.meta()["cluster"] == "orders"
         assert reader.meta()["environment"] == "PROD"
@@ -622,12 +618,12 @@ async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
         ("http://not-yet.invalid:9", SourceOptions(username="ops")),
     ],
 )
-async def test_what_can_pass_does_not_prevent_the_start(source: str, access: SourceOptions) -> None:
+async def test_transient_errors_do_not_prevent_start(source: str, access: SourceOptions) -> None:
     settings = ClusterSettings(sources=(source, "etcd://127.0.0.1:10"))
     assert len(await factory.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
 
 
-def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Path) -> None:
+def test_invalid_reload_keeps_alert_settings(tmp_path: Path) -> None:
     file = SettingsFile(tmp_path)
     cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)
     for text in ('[alerts]\nwebhook = "https://new.example/"\n', "[alerts]\nwebhook = 7\n"):
@@ -636,7 +632,7 @@ def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Pat
         assert cluster.alert_settings.webhook == "https://new.example/"
 
 
-def test_heartbeat_begins_only_with_the_reload_that_applies_the_webhook(tmp_path: Path) -> None:
+def test_heartbeat_starts_when_reload_applies_webhook(tmp_path: Path) -> None:
     file = SettingsFile(tmp_path)
     cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)
     file.path.write_text('[alerts]\nwebhook = "https://chat.example/"\nheartbeat = "https://switch.example/"\n')
@@ -646,7 +642,7 @@ def test_heartbeat_begins_only_with_the_reload_that_applies_the_webhook(tmp_path
     assert cluster.alert_settings.heartbeat == "https://switch.example/"
 
 
-def test_promotion_is_not_pushed_to_clients_of_the_documented_protocol(tmp_path: Path) -> None:
+def test_documented_protocol_omits_promotion(tmp_path: Path) -> None:
     cluster = ObservedCluster(ClusterConfig("orders", (parse_address("localhost"),), ADMIN), SettingsFile(tmp_path))
     notices: list[object] = []
     cluster.listen(notices.append)
@@ -655,9 +651,7 @@ def test_promotion_is_not_pushed_to_clients_of_the_documented_protocol(tmp_path:
     assert notices == [NodeEvent(MAIN_NODE, PeerChange("n4", "added", ""))]
 
 
-async def test_history_can_be_read_while_the_monitor_closes_its_journal(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_history_is_readable_while_journal_closes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(DATA_HOME, str(tmp_path))
     config = ClusterConfig("orders", (parse_address(f"127.0.0.1:{free_port()}"),), ADMIN)
     cluster = ObservedCluster(config, SettingsFile(tmp_path))

@@ -1,4 +1,4 @@
-"""A gateway that cannot keep up throttles its monitors, and says so."""
+"""An overloaded gateway throttles its monitors and reports the overload."""
 
 from itertools import pairwise
 
@@ -22,7 +22,7 @@ PERIOD_S = 0.13
     ],
     ids=["calm", "one pause", "very late", "at the limit", "over"],
 )
-def test_lasting_overload_throttles_and_is_logged_once(
+def test_sustained_overload_throttles_and_logs_once(
     delays_s: list[float], lines: list[str], level: float, caplog: pytest.LogCaptureFixture
 ) -> None:
     overload = Overload()
@@ -32,23 +32,21 @@ def test_lasting_overload_throttles_and_is_logged_once(
     assert overload.throttle.level == level
 
 
-@pytest.mark.parametrize("needed", [0.25, 1.5])
+@pytest.mark.parametrize("load", [0.25, 1.5])
 @pytest.mark.parametrize("core_share", [0.9, 0.3], ids=["own core", "busy machine"])
-def test_level_settles_at_what_is_needed_without_flicker(
-    needed: float, core_share: float, caplog: pytest.LogCaptureFixture
-) -> None:
+def test_level_settles_without_flapping(load: float, core_share: float, caplog: pytest.LogCaptureFixture) -> None:
     overload = Overload()
     levels = []
     for _sample in range(28_000):  # an hour
-        overload.add(0.1 if overload.throttle.level < needed else 0, core_share * PERIOD_S)
+        overload.add(0.1 if overload.throttle.level < load else 0, core_share * PERIOD_S)
         levels.append(overload.throttle.level)
-    assert max(levels) == needed
+    assert max(levels) == load
     assert 0 < sum(after < before for before, after in pairwise(levels)) < 10
     assert caplog.messages == [SLOWED]
 
 
 @pytest.mark.parametrize(("core_share", "is_back"), [(0.5, True), (0.9, False)])
-def test_pace_returns_quickly_after_a_burst_if_the_core_has_room(core_share: float, *, is_back: bool) -> None:
+def test_rate_recovers_after_burst_with_spare_cpu(core_share: float, *, is_back: bool) -> None:
     overload = Overload()
     for _sample in range(40):
         overload.add(0.6, PERIOD_S + 0.6)
@@ -58,13 +56,13 @@ def test_pace_returns_quickly_after_a_burst_if_the_core_has_room(core_share: flo
     assert (overload.throttle.level <= 1) is is_back
 
 
-async def test_recorder_that_only_polls_less_often_is_ready_and_says_so() -> None:
+async def test_throttled_recorder_is_ready_with_notice() -> None:
     overload = Overload()
     overload.problem = SLOWED
     assert RecorderHealth({}, overload).report() == (True, [SLOWED])
 
 
-async def test_overloaded_recorder_is_not_ready_unless_observing_is_excluded() -> None:
+async def test_overload_is_not_ready_unless_check_excluded() -> None:
     overload = Overload()
     overload.problem = OVERLOADED
     health = RecorderHealth({}, overload)

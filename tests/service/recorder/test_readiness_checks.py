@@ -1,4 +1,4 @@
-"""Each way in which a gateway can go quiet or blind shows in `/readyz`."""
+"""`/readyz` reports every failure to observe, record or deliver alerts."""
 
 import asyncio
 import os
@@ -96,7 +96,7 @@ async def only_problem(gateway: Gateway, text: str) -> str:
     return body
 
 
-async def test_blind_cluster_is_named_only_to_those_who_can_watch(orders: ClusterConfig, tmp_path: Path) -> None:
+async def test_cluster_without_data_is_named_only_if_authorized(orders: ClusterConfig, tmp_path: Path) -> None:
     async with serving(tmp_path, orders, NOWHERE) as gateway:
         body = await only_problem(gateway, "Connection refused")
         assert body.startswith("billing: Not observing: 127.0.0.1:1: Connection refused")
@@ -113,10 +113,10 @@ async def test_blind_cluster_is_named_only_to_those_who_can_watch(orders: Cluste
 async def test_unsupported_cluster_is_reported(
     orders: ClusterConfig, tmp_path: Path, caplog: pytest.LogCaptureFixture, address: str, reason: str
 ) -> None:
-    unsupported = ClusterConfig("k8s", (parse_address(address),), Credentials(), is_unattended=True)
+    unsupported_config = ClusterConfig("k8s", (parse_address(address),), Credentials(), is_unattended=True)
     with pytest.MonkeyPatch.context() as patch:
         patch.setitem(sys.modules, "grpclib", None)
-        async with serving(tmp_path, orders, unsupported) as gateway:
+        async with serving(tmp_path, orders, unsupported_config) as gateway:
             body = await only_problem(gateway, reason)
 
     assert body.startswith("k8s: Not observing")
@@ -159,7 +159,7 @@ async def test_not_ready_while_the_webhook_fails(
 
 
 @pytest.mark.parametrize("line", ['webhok = "https://chat/SECRET"', "webhook = https://chat/SECRET"])
-async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, tmp_path: Path, line: str) -> None:
+async def test_invalid_settings_fail_delivery_check(orders: ClusterConfig, tmp_path: Path, line: str) -> None:
     (tmp_path / "settings.toml").write_text(f"[alerts]\n{line}\n")
     async with serving(tmp_path, orders) as gateway:
         assert "SECRET" not in await only_problem(gateway, "Not delivering: settings.toml has an error in line 2")
@@ -167,7 +167,7 @@ async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, 
 
 @pytest.mark.slow
 @linux_systemd
-async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_journal(
+async def test_locked_journal_shows_in_systemd_page_and_heartbeat(
     orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(CONFIG_HOME, str(tmp_path))
@@ -199,7 +199,7 @@ async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_jour
 
 
 @pytest.mark.slow
-async def test_monitor_that_keeps_failing_is_not_ready_between_its_failures(
+async def test_crash_looping_monitor_is_never_ready(
     orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     attempts = 0

@@ -1,4 +1,4 @@
-"""What clients of the documented API get for a source that has no such messages."""
+"""Helios protocol messages synthesized for sources that do not send them."""
 
 from helios_desktop.core.model.member_report import DiskWrites, Measurement, MemberReport, MemberStatus
 from helios_desktop.service.recorder.synthetic_messages import measured_latency
@@ -6,7 +6,7 @@ from helios_protocol.messages import Stats
 from helios_protocol.timestamps import NS
 
 
-def test_latency_has_only_what_was_measured_recently() -> None:
+def test_latency_includes_only_recent_measurements() -> None:
     assert measured_latency(MemberReport(measurements=(Measurement(NS),)), NS) is None
     fsync = Stats(4, 1.5, 1.0, 2.0)
     measurement = Measurement(

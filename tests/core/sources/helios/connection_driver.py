@@ -52,10 +52,10 @@ class ConnectionDriver:
         self.now_ns = START_NS
         self.changes: list[ConnectionChange] = []
 
-    def give(self, happened: Input, *, after_s: float = 0) -> list[Effect]:
+    def give(self, event: Input, *, after_s: float = 0) -> list[Effect]:
         """Pass an input. Return the effects except the announcements, which are added to `changes`."""
         self.now_ns += int(after_s * NS)
-        effects = self.connection.step(happened, self.now_ns)
+        effects = self.connection.step(event, self.now_ns)
         self.changes += [effect.change for effect in effects if isinstance(effect, Announce)]
         return [effect for effect in effects if not isinstance(effect, Announce)]
 
@@ -105,9 +105,9 @@ class ConnectionDriver:
 
     def block(self) -> None:
         """Block only the WebSocket, until the status is polled over REST."""
-        [read] = self.lose(Cause.NOT_HELIOS, "400 Bad Request") or self.wake()
-        assert isinstance(read, StartRead)
-        self.give(ReadEnded(read.number, 200))
+        [request] = self.lose(Cause.NOT_HELIOS, "400 Bad Request") or self.wake()
+        assert isinstance(request, StartRead)
+        self.give(ReadEnded(request.number, 200))
         assert self.last.phase is Phase.POLLING
 
     def until_read(self) -> StartRead:
@@ -122,9 +122,9 @@ class ConnectionDriver:
 
     def poll_status(self, status: int | None, failure: Failure | None = None) -> list[Effect]:
         """End the next status request with this result."""
-        read = self.until_read()
-        assert read.call is RestCall.STATUS
-        return self.give(ReadEnded(read.number, status, failure))
+        request = self.until_read()
+        assert request.call is RestCall.STATUS
+        return self.give(ReadEnded(request.number, status, failure))
 
     @property
     def last(self) -> ConnectionChange:

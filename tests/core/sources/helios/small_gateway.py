@@ -165,16 +165,16 @@ class SessionWatcher:
     @property
     def changes(self) -> list[ConnectionChange]:
         """Return the changes of the connection so far."""
-        return [connection_change(seen) for seen in self.seen if seen.kind is Kind.CONNECTION]
+        return [connection_change(observation) for observation in self.seen if observation.kind is Kind.CONNECTION]
 
     @property
     def answers(self) -> list[Observation]:
         """Return the REST responses so far."""
-        return [seen for seen in self.seen if seen.kind is Kind.REST]
+        return [observation for observation in self.seen if observation.kind is Kind.REST]
 
     def texts(self, kind: Kind) -> list[str]:
         """Return the texts of this kind so far."""
-        return [seen.text for seen in self.seen if seen.kind is kind]
+        return [observation.text for observation in self.seen if observation.kind is kind]
 
     def jump(self, session: HeliosSession, seconds: float) -> None:
         """Advance the clock by this time."""

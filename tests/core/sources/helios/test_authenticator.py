@@ -12,8 +12,8 @@ from helios_protocol.timestamps import NS
 NOW_NS = 1_800_000_000 * NS
 
 
-def make_tokens(given: str = "", *, has_login: bool = True) -> Tokens:
-    return Tokens(given, has_login=has_login, opaque_life_s=900)
+def make_tokens(token: str = "", *, has_login: bool = True) -> Tokens:
+    return Tokens(token, has_login=has_login, opaque_life_s=900)
 
 
 def make_jwt(exp_s: float) -> str:
@@ -80,25 +80,25 @@ def test_refresh_token_is_kept_until_it_is_replaced() -> None:
 
 def test_given_token_is_never_renewed_without_login() -> None:
     exp_s = NOW_NS // NS + 1000
-    alone = make_tokens(make_jwt(exp_s), has_login=False)
-    assert alone.expires_ns == exp_s * NS
-    assert alone.renew_ns is None
-    assert not alone.needs_login(exp_s * NS + NS)
+    token_only = make_tokens(make_jwt(exp_s), has_login=False)
+    assert token_only.expires_ns == exp_s * NS
+    assert token_only.renew_ns is None
+    assert not token_only.needs_login(exp_s * NS + NS)
     both = make_tokens(make_jwt(exp_s))
     assert not both.needs_login(NOW_NS)
     assert both.needs_login(exp_s * NS - 60 * NS)
 
 
 def test_refusal_says_what_is_wrong_with_the_token() -> None:
-    fetched = make_tokens()
-    given = make_tokens(make_jwt(NOW_NS // NS + 100))
-    fetched.apply_login(LoginResponse("x", expires_in=100), NOW_NS)
+    login_tokens = make_tokens()
+    supplied_tokens = make_tokens(make_jwt(NOW_NS // NS + 100))
+    login_tokens.apply_login(LoginResponse("x", expires_in=100), NOW_NS)
     for tokens, age_s, diagnosis in (
         (make_tokens(has_login=False), 0, Diagnosis.LOGIN_REQUIRED),
-        (given, 99, Diagnosis.TOKEN_REFUSED),
-        (given, 101, Diagnosis.TOKEN_EXPIRED),
-        (fetched, 99, Diagnosis.NEW_TOKEN_REFUSED),
-        (fetched, 101, Diagnosis.TOKEN_EXPIRED),
+        (supplied_tokens, 99, Diagnosis.TOKEN_REFUSED),
+        (supplied_tokens, 101, Diagnosis.TOKEN_EXPIRED),
+        (login_tokens, 99, Diagnosis.NEW_TOKEN_REFUSED),
+        (login_tokens, 101, Diagnosis.TOKEN_EXPIRED),
     ):
         assert tokens.explain_refusal(Failure(Cause.BAD_CREDENTIALS), NOW_NS + age_s * NS).diagnosis is diagnosis
 

@@ -1,4 +1,4 @@
-"""What the HTTP client makes of the responses of a gateway, or of a proxy in front of it."""
+"""HTTP client handling of gateway and proxy responses."""
 
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable
@@ -26,9 +26,9 @@ def gateway() -> SmallGateway:
 @pytest.fixture
 async def client(gateway: SmallGateway) -> AsyncIterator[GatewayClient]:
     async with served(gateway) as address:
-        made = GatewayClient(Endpoint(address, LOGIN))
-        yield made
-        await made.close()
+        gateway_client = GatewayClient(Endpoint(address, LOGIN))
+        yield gateway_client
+        await gateway_client.close()
 
 
 async def failure_of(request: Awaitable[object]) -> Failure:
@@ -68,9 +68,7 @@ async def test_password_is_held_back_while_everything_is_refused(gateway: SmallG
         assert failure.cause == cause
 
 
-async def test_tokens_are_checked_and_hidden_but_a_name_that_is_the_password_stays(
-    gateway: SmallGateway, client: GatewayClient
-) -> None:
+async def test_tokens_are_validated_and_redacted(gateway: SmallGateway, client: GatewayClient) -> None:
     assert (await failure_of(client.read(RestCall.STATUS, "a\nb"))).cause is Cause.BAD_CREDENTIALS
     assert gateway.calls == []
     gateway.rest[RestCall.STATUS] = deque([(200, '{"node_id":"node1"}'), (500, "tk-7 failed")])
@@ -80,7 +78,7 @@ async def test_tokens_are_checked_and_hidden_but_a_name_that_is_the_password_sta
     assert (await failure_of(client.refresh("rf-8"))).detail == "401 … is used up"
 
 
-async def test_download_replaces_its_file_and_signs_in_again_if_it_can(gateway: SmallGateway, tmp_path: Path) -> None:
+async def test_download_replaces_file_and_reauthenticates(gateway: SmallGateway, tmp_path: Path) -> None:
     path = tmp_path / "part"
     content = "0123456789" * 60_000
     path.write_bytes(b"older")

@@ -1,4 +1,4 @@
-"""Decodes documented messages, captured messages of a Go gateway, and invalid ones."""
+"""Decoding documented, captured and invalid messages."""
 
 import json
 from pathlib import Path
@@ -174,13 +174,13 @@ def test_every_captured_message_is_decoded(captures: Path) -> None:
 def test_go_gateway_status_fills_the_documented_fields(captures: Path) -> None:
     raw = captured_frames(captures, "steady_leader_60s_query.jsonl")[0]
     body = decode(raw).body
-    reported = json.loads(raw)["data"]
+    data = json.loads(raw)["data"]
     assert isinstance(body, Status)
     assert body.node_id == "node-3"
     assert body.state == "Leader"
     assert body.term == 1
-    assert body.commit_index == reported["indices"]["commit_index"]
-    assert body.last_applied == reported["indices"]["applied_index"]
+    assert body.commit_index == data["indices"]["commit_index"]
+    assert body.last_applied == data["indices"]["applied_index"]
     assert body.leader_id == "node-3"
     assert body.peer_ids == ("node-1", "node-2")
     assert [peer.match_index for peer in body.peer_details] == [1, 1]

@@ -101,7 +101,7 @@ def places(value: Any, path: tuple[str | int, ...] = ()) -> list[tuple[str | int
             inner = list(enumerate(value))
         case _:
             return []
-    return [found for key, below in inner for found in ((*path, key), *places(below, (*path, key)))]
+    return [subpath for key, below in inner for subpath in ((*path, key), *places(below, (*path, key)))]
 
 
 def mutate(frame: dict[str, Any], data: st.DataObject) -> None:
@@ -127,10 +127,10 @@ def mutate(frame: dict[str, Any], data: st.DataObject) -> None:
 
 def core(frame: dict[str, Any]) -> str | None:
     """Return node, role and term of a status as text, because 1 equals True in Python; None if they are not valid."""
-    reported = frame.get("data")
-    if not isinstance(reported, dict):
+    data = frame.get("data")
+    if not isinstance(data, dict):
         return None
-    return json.dumps([reported.get("node", [reported.get(key) for key in ("node_id", "state", "term")])])
+    return json.dumps([data.get("node", [data.get(key) for key in ("node_id", "state", "term")])])
 
 
 @pytest.mark.slow
@@ -138,7 +138,7 @@ def core(frame: dict[str, Any]) -> str | None:
 @settings(max_examples=2 * EXAMPLES)
 @given(st.sampled_from(FRAMES), st.integers(1, 3), st.data())
 def test_mutated_messages_are_decoded_as_far_as_possible(raw: str, times: int, data: st.DataObject) -> None:
-    whole = json.loads(raw)
+    original = json.loads(raw)
     frame = json.loads(raw)
     for _ in range(times):
         if places(frame):
@@ -150,7 +150,7 @@ def test_mutated_messages_are_decoded_as_far_as_possible(raw: str, times: int, d
         assert body.reason
         assert body.raw == json.dumps(frame)
     before = decode(raw).body
-    if isinstance(before, Status) and frame.get("type") == whole["type"] and core(frame) == core(whole):
+    if isinstance(before, Status) and frame.get("type") == original["type"] and core(frame) == core(original):
         assert isinstance(body, Status)
         assert body.node_id == before.node_id
         assert body.state == before.state

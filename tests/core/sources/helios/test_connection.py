@@ -1,4 +1,4 @@
-"""Transitions of a connection: WebSocket, retries, and commands of the user."""
+"""Connection state transitions: WebSocket lifecycle, retries and user commands."""
 
 import pytest
 
@@ -32,7 +32,7 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionDriver, connecting, live
 
 
-def test_connection_is_live_after_login_subscription_and_first_frame() -> None:
+def test_live_after_login_subscribe_and_first_frame() -> None:
     driver = ConnectionDriver()
     assert driver.give(Connect()) == [LogIn(1, LOGIN_PATHS[0])]
     assert driver.give(TokenReceived(1, LoginResponse("t", expires_in=900))) == [OpenSocket(1, "t")]
@@ -68,7 +68,7 @@ def test_permanent_errors_stop_the_first_connection(cause: Cause) -> None:
         (Cause.TLS, Phase.BACKOFF),
     ],
 )
-def test_unexpected_responses_are_retried_if_the_gateway_has_worked_before(cause: Cause, phase: Phase) -> None:
+def test_unexpected_response_is_retried_after_success(cause: Cause, phase: Phase) -> None:
     driver = live(token="given")
     driver.lose()
     driver.wake()
@@ -120,15 +120,15 @@ def test_backoff_is_exponential_with_jitter_and_a_maximum() -> None:
 
 def test_socket_is_current_until_disconnect() -> None:
     driver = ConnectionDriver(token="given")
-    held = [driver.connection.is_current(1)]
+    current_flags = [driver.connection.is_current(1)]
     for wish in (Connect(), SocketOpened(1), Disconnect()):
         driver.give(wish)
-        held.append(driver.connection.is_current(1))
+        current_flags.append(driver.connection.is_current(1))
         assert not driver.connection.is_current(2)
-    assert held == [False, True, True, False]
+    assert current_flags == [False, True, True, False]
 
 
-def test_attempts_restart_after_disconnect_but_not_after_skipping_the_backoff() -> None:
+def test_attempts_reset_on_disconnect_not_backoff_skip() -> None:
     driver = ConnectionDriver(token="given")
     for is_offline_before, attempt in ((False, 1), (False, 2), (True, 1)):
         if is_offline_before:
@@ -152,7 +152,7 @@ def test_rejection_counts_as_a_failed_attempt() -> None:
 
 
 @pytest.mark.parametrize(("lived_s", "attempt"), [(STABLE_S - 1, 4), (STABLE_S, 1)])
-def test_attempts_after_a_costly_failure_restart_only_after_a_stable_connection(lived_s: float, attempt: int) -> None:
+def test_costly_failure_attempts_reset_only_when_stable(lived_s: float, attempt: int) -> None:
     driver = connecting(token="given")
     for _ in range(3):
         driver.lose(Cause.REFUSED)
@@ -193,7 +193,7 @@ def test_socket_with_a_message_is_closed_immediately() -> None:
     assert not driver.connection.accept_frame(1, driver.now_ns)
 
 
-def test_socket_without_a_message_is_closed_after_its_minimum_age() -> None:
+def test_silent_socket_closes_after_minimum_age() -> None:
     driver = connecting(token="given")
     driver.give(SocketOpened(1))
     assert driver.give(Disconnect(), after_s=0.1) == []
@@ -208,7 +208,7 @@ def test_socket_without_a_message_is_closed_after_its_minimum_age() -> None:
     assert other.give(FirstFrame(1), after_s=0.1) == [CloseSocket(1)]
 
 
-def test_socket_that_opens_after_disconnect_is_closed_after_its_minimum_age() -> None:
+def test_late_socket_closes_after_minimum_age() -> None:
     driver = connecting(token="given")
     assert driver.give(Disconnect()) == []
     assert driver.give(SocketOpened(1), after_s=3) == []
@@ -229,13 +229,13 @@ def test_late_inputs_of_an_older_socket_are_ignored() -> None:
     driver.lose()
     driver.wake()
     count = len(driver.changes)
-    for late in (SocketOpened(1), FirstFrame(1), SocketClosed(1, Failure(Cause.NOT_ADMIN))):
-        assert driver.give(late) == []
+    for stale_input in (SocketOpened(1), FirstFrame(1), SocketClosed(1, Failure(Cause.NOT_ADMIN))):
+        assert driver.give(stale_input) == []
     assert not driver.connection.accept_frame(1, driver.now_ns)
     assert len(driver.changes) == count
 
 
-def test_subscription_is_sent_immediately_and_after_every_reconnect() -> None:
+def test_subscription_is_sent_at_once_and_on_reconnect() -> None:
     topics = frozenset({Topic.LATENCY})
     driver = ConnectionDriver(token="given")
     assert driver.give(SetSubscription(ALL_TOPICS)) == []

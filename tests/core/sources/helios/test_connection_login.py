@@ -1,4 +1,4 @@
-"""How a connection gets its token, which login path it uses, and when it renews the token."""
+"""Token acquisition, login path selection and token renewal."""
 
 import pytest
 
@@ -79,7 +79,7 @@ def test_gateway_without_login_path_is_tried_without_a_token(refusal: Cause) -> 
     assert driver.last.cause == Cause.NOT_FOUND
 
 
-def test_token_renewal_keeps_the_socket_and_announces_the_expiry() -> None:
+def test_renewal_keeps_socket_and_reports_expiry() -> None:
     driver = live()
     effects: list[Effect] = []
     while not any(isinstance(effect, Refresh) for effect in effects):
@@ -115,7 +115,7 @@ def test_rejected_refresh_is_followed_by_a_login() -> None:
 
 
 @pytest.mark.parametrize(
-    ("cause", "again"),
+    ("cause", "retry_effect"),
     [
         (Cause.REFUSED, Refresh(3, "refresh")),
         (Cause.UNKNOWN_HOST, Refresh(3, "refresh")),
@@ -125,11 +125,11 @@ def test_rejected_refresh_is_followed_by_a_login() -> None:
         (Cause.UNREACHABLE, LogIn(3, LOGIN_PATHS[0])),
     ],
 )
-def test_failed_token_renewal_is_retried_while_connected(cause: Cause, again: Effect) -> None:
+def test_failed_token_renewal_is_retried_while_connected(cause: Cause, retry_effect: Effect) -> None:
     driver = renewing()
     assert driver.give(LoginFailed(2, Failure(cause))) == []
-    assert again not in driver.live_for(29)
-    assert again in driver.live_for(1)
+    assert retry_effect not in driver.live_for(29)
+    assert retry_effect in driver.live_for(1)
     assert driver.connection.phase is Phase.LIVE
 
 
@@ -194,7 +194,7 @@ def test_token_is_refreshed_before_a_reconnect() -> None:
 @pytest.mark.parametrize(
     "cause", [Cause.NOT_FOUND, Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.NOT_HELIOS, Cause.SERVER_ERROR]
 )
-def test_token_is_renewed_by_login_if_the_gateway_has_no_refresh(cause: Cause) -> None:
+def test_renewal_without_refresh_uses_login(cause: Cause) -> None:
     driver = live()
     driver.live_for(30)
     driver.lose()
@@ -214,7 +214,7 @@ def test_fresh_token_is_not_renewed_before_a_reconnect() -> None:
     assert driver.wake() == [OpenSocket(2, "token")]
 
 
-def test_given_token_is_renewed_before_a_reconnect_if_the_user_can_log_in() -> None:
+def test_given_token_with_login_renews_before_reconnect() -> None:
     driver = live(token="given", has_login=True)
     driver.lose()
     assert driver.wake() == [LogIn(1, LOGIN_PATHS[0])]
@@ -235,7 +235,7 @@ def test_token_is_renewed_when_connecting_after_disconnect() -> None:
 
 
 @pytest.mark.parametrize("cause", [Cause.BAD_CREDENTIALS, Cause.SERVER_ERROR])
-def test_rejected_precautionary_renewal_does_not_prevent_a_reconnect(cause: Cause) -> None:
+def test_rejected_early_renewal_allows_reconnect(cause: Cause) -> None:
     driver = live(token="given", has_login=True)
     driver.lose()
     driver.wake()
@@ -243,7 +243,7 @@ def test_rejected_precautionary_renewal_does_not_prevent_a_reconnect(cause: Caus
     driver.open()
 
 
-def test_refused_password_is_not_sent_repeatedly_while_the_token_is_valid() -> None:
+def test_refused_password_not_resent_while_token_valid() -> None:
     driver = live(token="given", has_login=True)
     driver.lose()
     driver.wake()
@@ -274,7 +274,7 @@ def test_short_token_is_renewed_between_two_pings() -> None:
     assert driver.last.cause == Cause.NONE
 
 
-def test_user_can_log_in_as_soon_as_the_wait_after_too_many_logins_is_over() -> None:
+def test_login_is_allowed_after_lockout() -> None:
     driver = connecting()
     driver.give(LoginFailed(1, Failure(Cause.TOO_MANY_LOGINS, retry_after_s=90)))
     assert driver.give(Connect(), after_s=89) == []
@@ -288,15 +288,15 @@ def test_revoked_token_is_kept_if_there_is_no_login() -> None:
 
 
 @pytest.mark.parametrize(
-    ("given", "shown"), [(Diagnosis.NONE, Diagnosis.REPLACED), (Diagnosis.WEB_PAGE, Diagnosis.WEB_PAGE)]
+    ("diagnosis", "expected"), [(Diagnosis.NONE, Diagnosis.REPLACED), (Diagnosis.WEB_PAGE, Diagnosis.WEB_PAGE)]
 )
-def test_login_path_that_vanishes_means_another_server(given: Diagnosis, shown: Diagnosis) -> None:
+def test_login_path_that_vanishes_means_another_server(diagnosis: Diagnosis, expected: Diagnosis) -> None:
     driver = live()
     driver.lose(Cause.LOGIN_EXPIRED)
     for number in (2, 3):
-        driver.give(LoginFailed(number, Failure(Cause.NOT_FOUND, diagnosis=given)))
+        driver.give(LoginFailed(number, Failure(Cause.NOT_FOUND, diagnosis=diagnosis)))
     assert driver.last.phase == Phase.REJECTED
-    assert driver.last.diagnosis == shown
+    assert driver.last.diagnosis == expected
     assert driver.last.token_expires_at_ns is None
 
 

@@ -1,4 +1,4 @@
-"""REST requests of a connection: in addition to a live WebSocket, and instead of a blocked one."""
+"""A connection's REST polling, alongside a live WebSocket or as a fallback for a blocked one."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -75,7 +75,7 @@ def test_rest_is_not_polled_before_the_connection_is_live() -> None:
     assert driver.give(FirstFrame(1)) == [StartRead(1, RestCall.LATENCY, "given")]
 
 
-def test_resource_is_polled_immediately_and_then_at_its_interval() -> None:
+def test_polls_immediately_then_at_interval() -> None:
     driver = live(token="given")
     assert driver.give(Poll(LATENCY)) == [StartRead(1, RestCall.LATENCY, "given")]
     assert driver.give(ReadEnded(1, 200), after_s=0.2) == []
@@ -99,13 +99,13 @@ def test_rest_requests_use_the_current_token() -> None:
     renewals: list[object] = []
     while not renewals:
         effects = driver.live_for(5)
-        for read in reads_of(effects):
-            assert read.token == "token"
-            driver.give(ReadEnded(read.number, 200))
+        for request in reads_of(effects):
+            assert request.token == "token"
+            driver.give(ReadEnded(request.number, 200))
         renewals = [effect for effect in effects if isinstance(effect, Refresh)]
     driver.give(TokenReceived(2, LoginResponse("t2")))
-    [read] = reads_of(driver.live_for(5))
-    assert read.token == "t2"
+    [request] = reads_of(driver.live_for(5))
+    assert request.token == "t2"
 
 
 def test_rest_request_is_cancelled_when_the_socket_closes() -> None:
@@ -130,12 +130,12 @@ def test_unauthorized_rest_request_renews_the_token_once() -> None:
     assert all(effect == Send(1, PING_FRAME) for effect in driver.live_for(400))
     # After the next regular renewal the request is sent again, and if it is refused, the token is renewed again.
     assert Refresh(3, "refresh") in driver.live_for(60)
-    [read] = reads_of(driver.give(TokenReceived(3, LoginResponse("t3", expires_in=900))))
-    assert read.token == "t3"
-    assert driver.give(ReadEnded(read.number, 401, REFUSED)) == [Refresh(4, "refresh")]
+    [request] = reads_of(driver.give(TokenReceived(3, LoginResponse("t3", expires_in=900))))
+    assert request.token == "t3"
+    assert driver.give(ReadEnded(request.number, 401, REFUSED)) == [Refresh(4, "refresh")]
 
 
-def test_unauthorized_rest_request_renews_the_token_again_after_a_reconnect() -> None:
+def test_rest_401_renews_token_again_after_reconnect() -> None:
     driver = ConnectionDriver()
     driver.give(Poll(LATENCY))
     driver.go_live()
@@ -147,11 +147,11 @@ def test_unauthorized_rest_request_renews_the_token_again_after_a_reconnect() ->
     while driver.connection.phase is not Phase.CONNECTING:
         driver.wake()
     driver.open()
-    assert [read.number for read in reads_of(driver.live_for(600))] == [3]
+    assert [request.number for request in reads_of(driver.live_for(600))] == [3]
     assert driver.give(ReadEnded(3, 401, REFUSED)) == [Refresh(3, "refresh")]
 
 
-def test_unauthorized_rest_request_with_the_previous_token_is_ignored() -> None:
+def test_rest_401_for_previous_token_is_ignored() -> None:
     driver = live()
     driver.live_for(838)
     effects = driver.give(Poll(LATENCY))
@@ -162,7 +162,7 @@ def test_unauthorized_rest_request_with_the_previous_token_is_ignored() -> None:
     assert StartRead(2, RestCall.LATENCY, "t2") in driver.live_for(6)
 
 
-def test_a_refused_rest_request_is_shown_with_the_missing_data_while_the_websocket_is_live() -> None:
+def test_rest_refusal_lists_missing_data_while_live() -> None:
     driver = ConnectionDriver(token="given")
     driver.give(Poll(frozenset({RestCall.LATENCY, RestCall.UPTIME_HISTORY})))
     driver.go_live()
@@ -173,14 +173,14 @@ def test_a_refused_rest_request_is_shown_with_the_missing_data_while_the_websock
     assert len(driver.changes) == 4  # connecting, syncing, live, rejected
 
 
-def test_a_refused_rest_request_is_forgotten_when_the_next_one_succeeds() -> None:
+def test_rest_success_clears_refusal() -> None:
     driver = ConnectionDriver(token="given")
     driver.give(Poll(LATENCY))
     driver.go_live()
     driver.give(ReadEnded(1, 403, FORBIDDEN))
     assert driver.last.detail == "latency"
-    [again] = reads_of(driver.live_for(REFUSED_PAUSE_S))
-    driver.give(ReadEnded(again.number, 200))
+    [retry] = reads_of(driver.live_for(REFUSED_PAUSE_S))
+    driver.give(ReadEnded(retry.number, 200))
     assert driver.last.phase == Phase.LIVE
     assert driver.last.cause == Cause.NONE
 
@@ -221,7 +221,7 @@ def test_retry_after_is_respected_by_the_next_rest_request() -> None:
     assert len(reads_of(driver.live_for(1))) == 1
 
 
-def test_unauthorized_rest_request_without_login_is_not_repeated() -> None:
+def test_rest_401_without_login_is_not_retried() -> None:
     driver = ConnectionDriver(token="given")
     driver.give(Poll(LATENCY))
     driver.go_live()
@@ -270,7 +270,7 @@ def test_status_is_polled_over_rest_if_the_websocket_is_blocked(cause: Cause) ->
 @pytest.mark.parametrize(
     "cause", [Cause.REFUSED, Cause.UNKNOWN_HOST, Cause.TLS, Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS]
 )
-def test_connection_errors_without_a_proxy_are_not_diagnosed_over_rest(cause: Cause) -> None:
+def test_no_rest_diagnosis_without_proxy(cause: Cause) -> None:
     driver = connecting(token="given")
     assert driver.lose(cause) == []
     assert driver.last.cause is cause
@@ -348,15 +348,15 @@ def test_disconnect_cancels_the_diagnosis() -> None:
 # Instead of a WebSocket
 
 
-def test_status_is_polled_every_five_seconds_with_the_requested_resources() -> None:
+def test_polls_status_every_5_s_with_other_resources() -> None:
     driver = polling()
     began_ns = driver.now_ns
     driver.give(Poll(LATENCY))
     reads: list[tuple[float, RestCall]] = []
     while len(reads) < 6:
-        read = driver.until_read()
-        reads.append(((driver.now_ns - began_ns) / NS, read.call))
-        driver.give(ReadEnded(read.number, 200))
+        request = driver.until_read()
+        reads.append(((driver.now_ns - began_ns) / NS, request.call))
+        driver.give(ReadEnded(request.number, 200))
     assert [call for _, call in reads] == [RestCall.LATENCY, STATUS] * 3
     assert [at_s for at_s, call in reads if call is STATUS] == pytest.approx([5, 10, 15], abs=0.1)
 
@@ -369,8 +369,8 @@ def test_websocket_is_retried_every_minute_while_polling() -> None:
         effects: list[object] = []
         while not any(isinstance(effect, OpenSocket) for effect in effects):
             effects = [*driver.wake()]
-            for read in reads_of(effects):
-                effects += driver.give(ReadEnded(read.number, 200))
+            for request in reads_of(effects):
+                effects += driver.give(ReadEnded(request.number, 200))
         assert OpenSocket(epoch, "given") in effects
         assert driver.now_ns - began_ns == SOCKET_RETRY_S * NS
         driver.lose(Cause.NOT_ADMIN)
@@ -441,9 +441,9 @@ def test_only_status_requests_count_as_failed_polls() -> None:
     driver = polling()
     driver.give(Poll(LATENCY))
     for _ in range(20):
-        read = driver.until_read()
-        ok = read.call is STATUS
-        driver.give(ReadEnded(read.number, 200 if ok else 500, None if ok else BROKEN))
+        request = driver.until_read()
+        ok = request.call is STATUS
+        driver.give(ReadEnded(request.number, 200 if ok else 500, None if ok else BROKEN))
     assert driver.connection.phase is Phase.POLLING
 
 
@@ -466,7 +466,7 @@ def test_unauthorized_poll_after_a_new_login_needs_the_user() -> None:
     assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
-def test_rejected_login_after_an_unauthorized_poll_needs_the_user() -> None:
+def test_rejected_login_after_poll_401_needs_user() -> None:
     driver = polling(has_login=True)
     driver.poll_status(401, REFUSED)
     driver.give(LoginFailed(1, REFUSED))
@@ -518,8 +518,8 @@ def test_token_is_renewed_while_polling() -> None:
 
 def test_disconnect_stops_polling() -> None:
     driver = polling()
-    read = driver.until_read()
-    assert driver.give(Disconnect()) == [CancelRead(read.number)]
+    request = driver.until_read()
+    assert driver.give(Disconnect()) == [CancelRead(request.number)]
     assert driver.last.phase is Phase.CLOSED
     assert driver.connection.deadline_ns is None
 
@@ -533,7 +533,7 @@ def test_missed_polls_are_not_made_up_for_after_a_suspension() -> None:
     assert driver.connection.deadline_ns == driver.now_ns + POLL_INTERVALS_S[STATUS] * NS
 
 
-def test_response_that_is_too_large_is_named_until_one_fits() -> None:
+def test_oversized_response_is_reported_until_success() -> None:
     driver = ConnectionDriver(token="given")
     driver.give(Poll(LATENCY))
     driver.go_live()

@@ -123,9 +123,9 @@ class _Simulation:
                 things += [self.frame_comes, self.lives_for_a_while, self.lives_for_a_while]
         return things
 
-    def step(self, happened: Input) -> None:
+    def step(self, event: Input) -> None:
         """Pass an input, and carry out the effects."""
-        effects = self.connection.step(happened, self.now_ns)
+        effects = self.connection.step(event, self.now_ns)
         assert len(effects) <= 6
         for effect in effects:
             self.carry_out(effect)
@@ -325,14 +325,14 @@ class _Simulation:
         epoch = self.connection.epoch - age
         number = -age if self.login is None else self.login - age
         failure = Failure(self.rng.choice(CAUSES))
-        late: list[Input] = [
+        stale_inputs: list[Input] = [
             SocketOpened(epoch), FirstFrame(epoch), SocketClosed(epoch, failure, ResumeCursor("late", 1)),
             LoginFailed(number, failure),
             TokenReceived(number, LoginResponse("late")),
             ReadEnded(-age if self.read is None else self.read - age, 200),
         ]  # fmt: skip
         phase = self.connection.phase
-        assert self.connection.step(self.rng.choice(late), self.now_ns) == ()
+        assert self.connection.step(self.rng.choice(stale_inputs), self.now_ns) == ()
         assert self.connection.phase is phase
         assert not self.connection.accept_frame(epoch, self.now_ns)
 
@@ -361,12 +361,12 @@ class _Simulation:
 @pytest.mark.parametrize("block", [0, 1, *(pytest.param(block, marks=pytest.mark.slow) for block in range(2, 8))])
 def test_connection_invariants_hold_on_random_walks(block: int) -> None:
     phases: set[Phase] = set()
-    resumed = 0
+    resume_count = 0
     for seed in range(block, WALKS, 8):
         simulation = _Simulation(seed)
         for _ in range(STEPS):
             simulation.walk()
         phases |= simulation.phases
-        resumed += simulation.resumed
+        resume_count += simulation.resumed
     assert phases == set(Phase) - {Phase.IDLE}
-    assert resumed
+    assert resume_count

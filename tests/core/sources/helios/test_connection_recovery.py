@@ -1,4 +1,4 @@
-"""Whatever has answered in its place, a gateway that is back is watched again within the longest pause."""
+"""A recovered gateway is reconnected within the maximum backoff, whatever responded during its outage."""
 
 from collections import deque
 
@@ -58,8 +58,8 @@ class Network:
     def _next(self) -> Failure | None:
         return self.answers.popleft() if self.answers else None
 
-    def _give(self, happened: Input) -> None:
-        effects = self.driver.give(happened)
+    def _give(self, event: Input) -> None:
+        effects = self.driver.give(event)
         while self.driver.changes:
             self._retries.on_change("gateway", self.driver.changes.pop(0), self.driver.now_ns)
         for effect in effects:
@@ -86,7 +86,7 @@ class Network:
 
 
 @given(st.lists(st.none() | FAILURES, max_size=12), st.sampled_from(["", "given"]))
-def test_gateway_that_is_back_is_watched_again(answers: list[Failure | None], token: str) -> None:
+def test_recovered_gateway_is_reconnected(answers: list[Failure | None], token: str) -> None:
     network = Network(answers, token)
     failures = list(filter(None, answers))
     pause_s = max(SOCKET_RETRY_S, MAX_BACKOFF_S + MAX_RETRY_AFTER_S)

@@ -93,7 +93,7 @@ def test_socket_without_messages_keeps_the_resume_cursor() -> None:
     assert driver.wake() == [OpenSocket(3, "given", PLACE)]
 
 
-def test_resume_cursor_is_dropped_if_the_next_gateway_has_no_numbers() -> None:
+def test_cursor_is_dropped_without_sequence_numbers() -> None:
     driver = live(token="given")
     end(driver, last=PLACE)
     driver.wake()
@@ -102,7 +102,7 @@ def test_resume_cursor_is_dropped_if_the_next_gateway_has_no_numbers() -> None:
     assert driver.wake() == [OpenSocket(3, "given")]
 
 
-def test_resume_cursor_is_dropped_if_the_server_is_not_a_gateway() -> None:
+def test_cursor_is_dropped_for_non_gateway() -> None:
     driver = live(token="given")
     end(driver, last=PLACE)
     driver.wake()
@@ -122,9 +122,9 @@ def test_changed_subscription_drops_the_resume_cursor() -> None:
 
 def test_expired_session_is_renewed_by_login_and_resumed() -> None:
     driver = live()
-    wanted = end(driver, Cause.LOGIN_EXPIRED, PLACE)
+    effects = end(driver, Cause.LOGIN_EXPIRED, PLACE)
     assert (driver.last.phase, driver.last.detail) == (Phase.AUTHENTICATING, "said so")
-    assert log_in(driver, wanted) == [OpenSocket(2, "another", PLACE)]
+    assert log_in(driver, effects) == [OpenSocket(2, "another", PLACE)]
     assert driver.last.phase is Phase.CONNECTING
     driver.open()
 
@@ -141,7 +141,7 @@ def test_repeatedly_expired_sessions_are_retried_with_backoff() -> None:
         log_in(driver, driver.wake())
 
 
-def test_session_that_expires_before_any_message_is_retried_with_backoff() -> None:
+def test_expiry_before_first_message_backs_off() -> None:
     driver = live()
     driver.live_for(STABLE_S)
     log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
@@ -149,7 +149,7 @@ def test_session_that_expires_before_any_message_is_retried_with_backoff() -> No
     assert driver.last.phase is Phase.BACKOFF
 
 
-def test_expired_session_is_renewed_immediately_after_a_stable_connection() -> None:
+def test_expiry_after_stable_connection_renews_at_once() -> None:
     driver = live()
     for _ in range(3):
         driver.live_for(STABLE_S)
@@ -158,7 +158,7 @@ def test_expired_session_is_renewed_immediately_after_a_stable_connection() -> N
     assert Phase.BACKOFF not in [change.phase for change in driver.changes]
 
 
-def test_rejected_new_token_after_an_expired_session_needs_the_user() -> None:
+def test_rejected_token_after_expiry_needs_user() -> None:
     driver = live()
     log_in(driver, end(driver, Cause.LOGIN_EXPIRED))
     end(driver, Cause.BAD_CREDENTIALS)
@@ -166,7 +166,7 @@ def test_rejected_new_token_after_an_expired_session_needs_the_user() -> None:
     assert driver.last.cause == Cause.BAD_CREDENTIALS
 
 
-def test_rejected_password_after_an_expired_session_needs_the_user() -> None:
+def test_rejected_password_after_expiry_needs_user() -> None:
     driver = live()
     [call] = end(driver, Cause.LOGIN_EXPIRED)
     assert isinstance(call, LogIn)
@@ -211,7 +211,7 @@ def test_connection_closed_for_slowness_is_retried() -> None:
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_connection_closed_for_the_rate_limit_is_retried_after_a_long_backoff(seed: int) -> None:
+def test_rate_limit_close_uses_long_backoff(seed: int) -> None:
     driver = live(token="given", seed=seed)
     assert end(driver, Cause.TOO_MANY) == []
     assert driver.last.retry_at_ns is not None
@@ -232,7 +232,7 @@ def test_close_code_of_an_unwanted_socket_is_ignored() -> None:
     assert len(driver.changes) == count
 
 
-def test_unwanted_socket_without_messages_keeps_the_resume_cursor() -> None:
+def test_silent_unwanted_socket_keeps_cursor() -> None:
     driver = live(token="given")
     end(driver, last=PLACE)
     assert driver.wake() == [OpenSocket(2, "given", PLACE)]

@@ -20,7 +20,7 @@ def test_live_connection_sends_pings_at_their_interval() -> None:
         assert driver.now_ns - before_ns == PING_INTERVAL_S * NS
 
 
-def test_receive_timeout_closes_the_socket_after_unanswered_pings() -> None:
+def test_unanswered_pings_time_out() -> None:
     driver = live(token="given")
     last_report_ns = driver.now_ns
     pings = 0
@@ -41,7 +41,7 @@ def test_any_frame_restarts_the_receive_timeout() -> None:
         assert driver.give(Wake()) == [Send(1, PING_FRAME)]
 
 
-def test_large_message_on_a_slow_link_keeps_the_connection_and_is_announced() -> None:
+def test_slow_large_message_is_reported_without_timeout() -> None:
     driver = live(token="given")
     causes = []
     for second in range(1, 31):
@@ -125,7 +125,7 @@ def test_buffered_frames_keep_the_socket_after_a_suspension() -> None:
     assert driver.connection.phase is Phase.LIVE
 
 
-def test_timeout_after_buffered_frames_is_still_caused_by_the_suspension() -> None:
+def test_timeout_after_buffered_frames_blames_suspension() -> None:
     driver = live(token="given")
     driver.now_ns += 3600 * NS
     assert driver.connection.accept_frame(1, driver.now_ns)

@@ -1,4 +1,4 @@
-"""Which messages of two sockets are passed on."""
+"""Message deduplication during the handover from an old socket to a new one."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.core.sources.helios.messages import message, uptime
 
 
 @pytest.mark.parametrize("second", [5, None])
-def test_state_that_waited_while_the_old_socket_went_on_is_dropped_but_an_event_is_not(second: int | None) -> None:
+def test_drops_stale_buffered_state_but_keeps_events(second: int | None) -> None:
     handover = Handover()
     event = message("snapshot", second, index=1)
     latest = uptime(second, 5.3)
@@ -19,7 +19,7 @@ def test_state_that_waited_while_the_old_socket_went_on_is_dropped_but_an_event_
     assert handover.switch(0) == [event, latest]
 
 
-def test_what_follows_the_last_message_of_the_old_socket_is_news_also_within_its_second() -> None:
+def test_keeps_newer_message_within_same_second() -> None:
     handover = Handover()
     for text in (message("pong", 5), uptime(5, 5.1), uptime(5, 5.2)):
         handover.add_new(text, 0)
@@ -38,7 +38,7 @@ def test_old_socket_that_lags_is_read_until_it_has_caught_up() -> None:
     assert handover.switch(0) == [ahead]
 
 
-def test_new_socket_that_lags_repeats_nothing_and_loses_no_repetition() -> None:
+def test_lagging_new_socket_keeps_only_real_repeats() -> None:
     handover = Handover()
     handover.add_new(message("pong", 1), 0)
     handover.add_old(message("error", 3, error="full"), 0)
@@ -65,7 +65,7 @@ def test_old_socket_is_left_after_its_pong_or_a_long_wait(old: str, now_s: int, 
     assert handover.add_old(old, now_s * NS) == is_time
 
 
-def test_event_between_two_equal_messages_of_the_old_socket_is_outdated() -> None:
+def test_event_between_equal_old_messages_is_stale() -> None:
     handover = Handover()
     first = message("error", 1, error="full")
     last = message("error", 5, error="full")

@@ -24,19 +24,19 @@ async def test_histogram_is_requested_by_its_escaped_name() -> None:
     assert gateway.calls[-1] == watcher.answers[0].source == "GET /admin/cluster/metrics?name=a%26node%3Db"
 
 
-def test_four_histograms_take_turns_although_they_are_not_found() -> None:
+def test_histograms_rotate_even_if_not_found() -> None:
     scheduler = PollScheduler()
     scheduler.calls, scheduler.histograms = frozenset({RestCall.METRICS}), tuple("abcdef")
     for turn, name in enumerate(["a", "b", "c", "d", None, "a"]):
-        due = scheduler.next_call(frozenset())
-        assert due is not None
-        read = scheduler.start(due.call, "token", due.at_ns)
-        assert read.histogram == name
-        assert due.at_ns == turn * 6 * NS
-        scheduler.end(read.number, 404 if name else 200, due.at_ns)
+        next_call = scheduler.next_call(frozenset())
+        assert next_call is not None
+        request = scheduler.start(next_call.call, "token", next_call.at_ns)
+        assert request.histogram == name
+        assert next_call.at_ns == turn * 6 * NS
+        scheduler.end(request.number, 404 if name else 200, next_call.at_ns)
 
 
-def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
+def test_polled_means_form_one_line_and_keep_other_metrics() -> None:
     cluster = FakeGoCluster()
     cluster.open()
     fake = cluster.fake

@@ -72,25 +72,27 @@ PARTS = {
 
 
 @pytest.mark.parametrize("part", PARTS)
-@pytest.mark.parametrize("wrong", ["missing", *WRONG], ids=str)
-def test_status_with_an_invalid_part_keeps_all_others(leader: dict[str, Any], part: str, wrong: object) -> None:
-    whole = status_of(leader)
+@pytest.mark.parametrize("invalid_value", ["missing", *WRONG], ids=str)
+def test_status_with_an_invalid_part_keeps_all_others(leader: dict[str, Any], part: str, invalid_value: object) -> None:
+    intact_status = status_of(leader)
     rest = {name: value for name, value in leader.items() if name != part}
-    body = status_of(rest if wrong == "missing" else rest | {part: wrong})
+    body = status_of(rest if invalid_value == "missing" else rest | {part: invalid_value})
     assert body.node_id == "node-3"
     assert body.state == "Leader"
     assert body.term == 1
     others = dict.fromkeys(PARTS[part])
-    assert replace(body, **others) == replace(whole, **others)
+    assert replace(body, **others) == replace(intact_status, **others)
 
 
-@pytest.mark.parametrize("wrong", [wrong for wrong in WRONG if wrong != {}], ids=str)
-def test_invalid_latency_of_one_peer_does_not_affect_the_others(leader: dict[str, Any], wrong: object) -> None:
-    leader["peers"][0]["latency"] = wrong
-    reported = {peer.id: peer for peer in status_of(leader).peer_details}
-    bare, whole = leader["peers"]
-    assert reported[bare["id"]] == StatusPeer(bare["id"], bare["address"], bare["match_index"], bare["next_index"])
-    assert reported[whole["id"]].latency is not None
+@pytest.mark.parametrize("invalid_value", [invalid_value for invalid_value in WRONG if invalid_value != {}], ids=str)
+def test_invalid_latency_of_one_peer_does_not_affect_the_others(leader: dict[str, Any], invalid_value: object) -> None:
+    leader["peers"][0]["latency"] = invalid_value
+    peers = {peer.id: peer for peer in status_of(leader).peer_details}
+    bare_peer, full_peer = leader["peers"]
+    assert peers[bare_peer["id"]] == StatusPeer(
+        bare_peer["id"], bare_peer["address"], bare_peer["match_index"], bare_peer["next_index"]
+    )
+    assert peers[full_peer["id"]].latency is not None
 
 
 def test_invalid_peer_makes_the_whole_list_unknown(
@@ -140,8 +142,8 @@ def test_number_of_recorded_undecodable_parts_is_limited() -> None:
     assert read("status", {"node_id": "n", "peers": [{"address": 5}]}).unread == ("data.peers",)
     nothing = {"total_metrics": 1, "metrics": {"bad": 5}}
     assert read("status", {"node_id": "n", "custom_metrics": nothing}).unread == ("data.custom_metrics",)
-    many = {"total_metrics": 50, "metrics": {"good": COUNTER, **{f"bad{number}": number for number in range(49)}}}
-    message = read("custom_metrics", many)
+    data = {"total_metrics": 50, "metrics": {"good": COUNTER, **{f"bad{number}": number for number in range(49)}}}
+    message = read("custom_metrics", data)
     assert message.unread == tuple(f"data.metrics.bad{number}" for number in range(20))
 
 
@@ -262,10 +264,10 @@ def test_status_is_malformed_only_without_a_node(data: object) -> None:
 
 def test_nested_node_has_priority_over_flat_fields() -> None:
     flat = {"node_id": "flat", "state": "Follower", "term": 3, "commit_index": 30, "last_applied": 20}
-    nested = {"node": {"id": "nested", "state": "Leader", "term": 4}, "indices": {"commit_index": 40}}
+    nested_fields = {"node": {"id": "nested", "state": "Leader", "term": 4}, "indices": {"commit_index": 40}}
     assert [
         (body.node_id, body.state, body.term, body.commit_index, body.last_applied)
-        for body in map(status_of, (flat | nested, flat | {"node": {"id": "nested"}}, flat | {"node": {}}))
+        for body in map(status_of, (flat | nested_fields, flat | {"node": {"id": "nested"}}, flat | {"node": {}}))
     ] == [("nested", "Leader", 4, 40, 20), ("nested", "Follower", 3, 30, 20), ("flat", "Follower", 3, 30, 20)]
     assert status_of(flat | {"node": {"id": "", "term": 9}}) == status_of(flat)
 
@@ -303,10 +305,10 @@ def test_peers_can_be_names_or_objects() -> None:
 
 
 def test_unknown_keys_are_ignored(leader: dict[str, Any]) -> None:
-    whole = status_of(leader)
+    expected = status_of(leader)
     for part in (leader, leader["node"], leader["leader"], leader["indices"], leader["peers"][0], leader["snapshot"]):
         part["of a later version"] = {"deep": [1, {"er": None}]}
-    assert status_of(leader) == whole
+    assert status_of(leader) == expected
 
 
 def test_invalid_envelope_does_not_affect_the_body() -> None:
@@ -430,7 +432,7 @@ def test_latency_in_an_unknown_form_is_malformed(data: object) -> None:
 
 
 @pytest.mark.parametrize(
-    ("reported", "at_ns"),
+    ("data", "at_ns"),
     [
         ({"timestamp": "2026-11-23T08:24:27.30087045Z"}, 1_795_422_267_300_870_450),
         ({"timestamp_unix": 1_795_422_267}, 1_795_422_267 * 10**9),
@@ -440,8 +442,8 @@ def test_latency_in_an_unknown_form_is_malformed(data: object) -> None:
     ],
     ids=str,
 )
-def test_reason_without_a_time_has_no_event(reported: dict[str, Any], at_ns: int | None) -> None:
-    (event,) = history_of({"events": [reported]}).events
+def test_reason_without_a_time_has_no_event(data: dict[str, Any], at_ns: int | None) -> None:
+    (event,) = history_of({"events": [data]}).events
     assert event.at_ns == at_ns
 
 
@@ -506,16 +508,16 @@ def test_uptime_prefers_milliseconds(data: object, current_ns: int, sessions: in
 
 
 def test_uptime_and_snapshot_are_filled_from_statistics() -> None:
-    counted: dict[str, Any] = {"current_uptime_ms": 60_000, "total_uptime_ms": 7_200_000, "total_sessions": 3}
-    assert read("uptime", counted).body == Uptime("1m0s", 3, "2h0m0s", UptimeStatistics(**counted))
-    taken: dict[str, Any] = {
+    uptime_stats: dict[str, Any] = {"current_uptime_ms": 60_000, "total_uptime_ms": 7_200_000, "total_sessions": 3}
+    assert read("uptime", uptime_stats).body == Uptime("1m0s", 3, "2h0m0s", UptimeStatistics(**uptime_stats))
+    snapshot_stats: dict[str, Any] = {
         "has_snapshot": True,
         "latest_snapshot_index": 41,
         "latest_snapshot_term": 5,
         "latest_snapshot_size": 9,
         "last_creation_time_ms": 12,
     }
-    assert read("snapshot", taken).body == Snapshot(41, 5, 9, 12, SnapshotStatistics(**taken))
+    assert read("snapshot", snapshot_stats).body == Snapshot(41, 5, 9, 12, SnapshotStatistics(**snapshot_stats))
     none_yet: dict[str, Any] = {"has_snapshot": False, "latest_snapshot_index": 0}
     assert read("snapshot", none_yet).body == Snapshot(None, statistics=SnapshotStatistics(**none_yet))
 
@@ -534,9 +536,7 @@ def test_uptime_and_snapshot_are_filled_from_statistics() -> None:
     ],
     ids=str,
 )
-def test_snapshot_is_documented_or_the_latest_of_the_statistics(
-    data: object, index: int | None, size_bytes: int | None
-) -> None:
+def test_snapshot_from_documented_form_or_statistics(data: object, index: int | None, size_bytes: int | None) -> None:
     body = read("snapshot", data).body
     assert isinstance(body, Snapshot)
     assert body.index == index
@@ -599,13 +599,15 @@ def test_captured_uptime_history_is_decoded_completely(captures: Path) -> None:
 def test_uptime_history_can_be_partial_and_have_null_lists() -> None:
     for part in ("events", "recent_sessions"):
         assert history_of({"node_id": "n", part: None}) == UptimeHistory("n")
-    reported = history_of({"events": [{"type": "crash", "term": 2.0, "x": 1}, {}], "stats": 5, "recent_sessions": [{}]})
-    assert reported == UptimeHistory(
+    partial_history = history_of(
+        {"events": [{"type": "crash", "term": 2.0, "x": 1}, {}], "stats": 5, "recent_sessions": [{}]}
+    )
+    assert partial_history == UptimeHistory(
         events=(UptimeEvent("crash", term=2), UptimeEvent()), recent_sessions=(UptimeSession(),)
     )
-    completed = history_of({"stats": {"current_uptime_str": "10h"}}).stats
-    assert completed is not None
-    assert completed.current_uptime_ms == 36_000_000
+    stats = history_of({"stats": {"current_uptime_str": "10h"}}).stats
+    assert stats is not None
+    assert stats.current_uptime_ms == 36_000_000
     assert UptimeEvent(timestamp="1970-01-01T00:00:01.5Z", timestamp_unix=1).at_ns == 1_500_000_000
     assert UptimeEvent(timestamp="soon", timestamp_unix=1).at_ns == 1_000_000_000
 
@@ -629,13 +631,13 @@ def test_parts_over_their_limit_are_left_out_and_recorded() -> None:
     assert message.unread == ("data.aggregated",)
 
 
-def test_flat_metrics_are_named_with_their_labels_and_distributions_are_counted() -> None:
-    labelled = COUNTER | {"labels": {"a": "b"}}
+def test_flat_metric_labels_and_distribution_counts() -> None:
+    labelled_counter = COUNTER | {"labels": {"a": "b"}}
     longest = "x" * (MAX_TEXT - len('{a="b"}'))
     data = {
-        longest: labelled,
-        f"{longest}x": labelled,
-        "named{c}": labelled,
+        longest: labelled_counter,
+        f"{longest}x": labelled_counter,
+        "named{c}": labelled_counter,
         "gauge": {"type": "gauge", "value": 1, "count": 2},
         "histogram": {"type": "histogram", "value": 1, "count": 2},
         "timer": {"type": "timer", "count": 3},

@@ -1,4 +1,4 @@
-"""Messages become the report of a member. Stale, repeated and lost ones do not change it, and are counted."""
+"""Building a member's report from messages, and counting stale, duplicate and lost messages."""
 
 import pytest
 
@@ -45,16 +45,16 @@ def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
     assert ledger(driver).out_of_order == 0
 
 
-def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None:
+def test_status_without_uptime_after_clock_rollback() -> None:
     driver = ReducerDriver("node1")
-    reported = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 100}
-    driver.frame("node1", "status", reported, timestamp=stamp(50))
-    driver.frame("node1", "status", reported | {"commit_index": 99}, timestamp=stamp(45))
+    data = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 100}
+    driver.frame("node1", "status", data, timestamp=stamp(50))
+    driver.frame("node1", "status", data | {"commit_index": 99}, timestamp=stamp(45))
     assert driver.commit_index == 100
     assert ledger(driver).out_of_order == 1
     for beat in range(3):
         driver.wait(5)
-        driver.frame("node1", "status", reported | {"commit_index": 110 + beat}, timestamp=stamp(30 + 5 * beat))
+        driver.frame("node1", "status", data | {"commit_index": 110 + beat}, timestamp=stamp(30 + 5 * beat))
     assert driver.commit_index == 112
     assert driver.observer("node1").freshness.is_stale is False
 
@@ -70,9 +70,9 @@ def test_server_clock_can_differ_after_a_reconnect() -> None:
 
 def test_sequence_numbers_have_priority_over_timestamps() -> None:
     driver = ReducerDriver("node1")
-    reported = {"node_id": "node1", "state": "Leader", "term": 6}
-    driver.frame("node1", "status", reported, timestamp=stamp(50), boot="b", seq=7)
-    driver.frame("node1", "status", reported | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
+    data = {"node_id": "node1", "state": "Leader", "term": 6}
+    driver.frame("node1", "status", data, timestamp=stamp(50), boot="b", seq=7)
+    driver.frame("node1", "status", data | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
     assert driver.observer("node1").report.present_term == 7
     assert ledger(driver).out_of_order == 0
 
@@ -105,7 +105,7 @@ def test_stale_status_is_detected_for_all_timestamp_formats(first: str, second: 
 
 
 @pytest.mark.parametrize("timestamp", [stamp(11), ""])
-def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str) -> None:
+def test_role_change_applies_unless_older_than_status(timestamp: str) -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
@@ -114,16 +114,16 @@ def test_role_change_after_a_status_is_applied_if_it_is_not_older(timestamp: str
     assert ledger(driver).out_of_order == 0
 
 
-@pytest.mark.parametrize(("seconds", "late"), [(2, 1), (3, 0)])
-def test_stale_status_arrives_within_half_a_period(seconds: int, late: int) -> None:
+@pytest.mark.parametrize(("seconds", "stale_count"), [(2, 1), (3, 0)])
+def test_stale_status_arrives_within_half_a_period(seconds: int, stale_count: int) -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(10))
     driver.wait(seconds)
     driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower"}, timestamp=stamp(9))
-    assert ledger(driver).out_of_order == late
+    assert ledger(driver).out_of_order == stale_count
 
 
-def test_role_change_is_applied_after_the_server_clock_was_set_back() -> None:
+def test_role_change_after_server_clock_rollback() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, timestamp=stamp(59))
     change = {"old_state": "Leader", "new_state": "Follower", "term": 7}
@@ -188,7 +188,7 @@ def test_statuses_that_were_not_due_are_not_missed(how: str) -> None:
     assert ledger(driver, "gw:8443").missed_statuses == 0
 
 
-def test_message_counters_count_types_responses_and_inferred_events() -> None:
+def test_message_counters() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Follower", 5)
     driver.real_status("node1", "Candidate", 6)
@@ -222,11 +222,11 @@ def test_message_counters_count_types_responses_and_inferred_events() -> None:
 
 def test_only_pushable_events_count_as_inferred() -> None:
     driver = ReducerDriver("node1")
-    concluded = []
+    inferred_counts = []
     for state, term in (("Follower", 5), ("Candidate", 6), ("Follower", 6), ("Follower", 7)):
         driver.real_status("node1", state, term)
-        concluded.append(ledger(driver).inferred)
-    assert concluded == [0, 1, 2, 2]
+        inferred_counts.append(ledger(driver).inferred)
+    assert inferred_counts == [0, 1, 2, 2]
 
 
 def test_many_message_types_are_counted_as_other() -> None:
@@ -255,8 +255,8 @@ def test_stale_rest_status_is_counted_but_not_applied() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
     driver.wait(1)
-    late = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
-    assert driver.rest("node1", RestCall.STATUS, late) == ()
+    stale_data = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
+    assert driver.rest("node1", RestCall.STATUS, stale_data) == ()
     assert driver.state.health.leader == "node1"
     assert driver.commit_index == 120
     assert ledger(driver).out_of_order == 1
@@ -294,18 +294,18 @@ def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
 def test_lower_uptime_while_polling_is_one_restart() -> None:
     driver = ReducerDriver()
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    reported = real_data("node1", "Follower", 3, 5, THREE)
+    data = real_data("node1", "Follower", 3, 5, THREE)
     old = {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0}
     new = {"current_uptime_ms": 1_000, "total_sessions": 2, "total_crashes": 1}
-    driver.rest("node1", RestCall.STATUS, reported | {"uptime": "1m30s", "uptime_stats": old})
+    driver.rest("node1", RestCall.STATUS, data | {"uptime": "1m30s", "uptime_stats": old})
     driver.wait(3)
     assert types(driver.rest("node1", RestCall.UPTIME, new)) == ["node_restarted", "node_crashed"]
     driver.wait(1)
-    assert driver.rest("node1", RestCall.STATUS, reported | {"uptime": "2s", "uptime_stats": new}) == ()
+    assert driver.rest("node1", RestCall.STATUS, data | {"uptime": "2s", "uptime_stats": new}) == ()
     driver.wait(5)
     third = {"current_uptime_ms": 500, "total_sessions": 3, "total_crashes": 1}
-    again = driver.rest("node1", RestCall.STATUS, reported | {"uptime": "500ms", "uptime_stats": third})
-    assert types(again) == ["node_restarted"]
+    second_events = driver.rest("node1", RestCall.STATUS, data | {"uptime": "500ms", "uptime_stats": third})
+    assert types(second_events) == ["node_restarted"]
 
 
 @pytest.mark.parametrize("phase", [Phase.SYNCING, Phase.BACKOFF])
@@ -336,14 +336,14 @@ def ping(driver: ReducerDriver, ahead_ns: int, rtt_ns: int, digits: int = 9) -> 
 @pytest.mark.parametrize(
     ("ahead_s", "digits", "shown_s"), [(0, 9, 0), (1, 9, 0), (60, 9, 58), (-60, 9, -58), (-60, 0, -57)]
 )
-def test_clock_offset_is_only_what_the_round_trip_cannot_explain(ahead_s: int, digits: int, shown_s: int) -> None:
+def test_clock_offset_excludes_round_trip(ahead_s: int, digits: int, shown_s: int) -> None:
     driver = ReducerDriver("node1")
     ping(driver, ahead_s * NS, 4 * NS, digits)
     assert driver.observer("node1").traffic.clock_offset_ns == shown_s * NS
 
 
 @pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 32), (-3_600, 0)])
-def test_late_status_was_true_after_its_timestamp_by_our_clock(delay_s: int, age_s: int) -> None:
+def test_late_status_is_dated_in_local_time(delay_s: int, age_s: int) -> None:
     driver = ReducerDriver("node1")
     ping(driver, 60 * NS, 2 * NS)
     driver.real_status("node1", timestamp=format_timestamp(driver.now_ns + (60 - delay_s) * NS))
@@ -367,7 +367,7 @@ def test_status_says_whether_the_node_has_a_leader(role: str, leader: str | None
     assert last_status(driver).has_leader is None
 
 
-def test_contacts_of_a_leader_are_by_our_clock() -> None:
+def test_leader_contacts_use_local_clock() -> None:
     driver = ReducerDriver("node1")
     driver.status("node1", "Leader")
     peers = latency(
@@ -400,7 +400,7 @@ def test_role_change_without_a_term_does_not_get_the_old_one() -> None:
 
 
 @pytest.mark.parametrize(("uptime_s", "is_restart"), [(2, True), (40, True), (70, False)])
-def test_restart_during_a_break_drops_the_statuses_of_the_old_process(uptime_s: int, is_restart: bool) -> None:
+def test_restart_while_disconnected_drops_old_statuses(uptime_s: int, is_restart: bool) -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", uptime="10s")
     last_ns = driver.now_ns
@@ -430,19 +430,19 @@ def test_statuses_from_before_a_stop_are_dropped() -> None:
 )
 def test_leader_0_means_none_unless_a_member_has_that_id(leader: int, peers: list[int], expected: str | None) -> None:
     driver = ReducerDriver("node1")
-    listed = {"peers": peers} if peers else {}
-    driver.frame("node1", "status", {"node_id": 1, "state": "Follower", "term": 3, "leader": leader} | listed)
+    peer_fields = {"peers": peers} if peers else {}
+    driver.frame("node1", "status", {"node_id": 1, "state": "Follower", "term": 3, "leader": leader} | peer_fields)
     assert last_status(driver).leader == expected
 
 
 @pytest.mark.parametrize(("state", "expected"), [("Witness", "Witness"), ("UNKNOWN", ""), ("Follower", "")])
-def test_only_a_role_of_its_own_is_kept_as_the_server_wrote_it(state: str, expected: str) -> None:
+def test_only_custom_role_is_kept_verbatim(state: str, expected: str) -> None:
     driver = ReducerDriver("node1")
     driver.status("node1", state)
     assert driver.observer("node1").report.other_role == expected
 
 
-def test_leader_that_replicates_to_its_own_id_shares_it_with_another_member() -> None:
+def test_leader_replicating_to_own_id_is_duplicate() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", peers=[{"id": node, "match_index": 100} for node in THREE[:2]])
     driver.wait(1)
@@ -466,7 +466,7 @@ def test_status_is_dated_by_the_last_fast_ping(later_ahead_s: float, later_rtt_s
     assert (driver.now_ns - last_status(driver).after_ns) / NS == pytest.approx(age_s)
 
 
-def test_server_clock_that_is_set_back_is_followed_on_a_slow_link() -> None:
+def test_server_clock_rollback_on_slow_link() -> None:
     driver = ReducerDriver("node1")
     ping(driver, 60 * NS, 2 * NS)
     ping(driver, 0, 2 * NS)
@@ -474,7 +474,7 @@ def test_server_clock_that_is_set_back_is_followed_on_a_slow_link() -> None:
     assert driver.now_ns - last_status(driver).after_ns == NS
 
 
-def test_error_stands_for_a_status_only_if_it_is_newer_and_the_status_is_overdue() -> None:
+def test_only_newer_error_replaces_overdue_status() -> None:
     driver = ReducerDriver(*THREE)
 
     def with_error() -> list[str]:
@@ -493,7 +493,7 @@ def test_error_stands_for_a_status_only_if_it_is_newer_and_the_status_is_overdue
     assert driver.observer("node3").error is None
 
 
-def test_one_failing_peer_is_a_report_on_peers_but_reachable_alone_is_not() -> None:
+def test_peer_report_needs_more_than_reachable_flag() -> None:
     driver = three_live()
     driver.frame("node1", "latency", latency(peer("node2"), peer("node3")))
     before = driver.state.has_peer_reports
@@ -510,9 +510,7 @@ def test_one_failing_peer_is_a_report_on_peers_but_reachable_alone_is_not() -> N
         pytest.param(2, Phase.BACKOFF, False, id="it is gone"),
     ],
 )
-def test_empty_leader_name_means_none_unless_another_node_leads_that_term(
-    term: int, phase: Phase, *, has_leader: bool | None
-) -> None:
+def test_empty_leader_is_none_unless_term_has_leader(term: int, phase: Phase, *, has_leader: bool | None) -> None:
     driver = ReducerDriver(*THREE)
     driver.status("node2", "Leader", term, leader="node2")
     driver.phase("node2", phase)
@@ -520,26 +518,26 @@ def test_empty_leader_name_means_none_unless_another_node_leads_that_term(
     assert last_status(driver).has_leader is has_leader
 
 
-def test_missing_leader_name_means_none_if_another_follower_names_its_leader() -> None:
+def test_missing_leader_is_none_if_peer_names_one() -> None:
     driver = ReducerDriver(*THREE)
     driver.beat("node2", but=("node1",))
     driver.status("node1", leader=None)
     assert last_status(driver).has_leader is False
 
 
-def test_late_pong_of_a_server_whose_clock_is_ahead_shows_how_long_its_own_ping_took() -> None:
+def test_late_pong_round_trip_with_server_clock_ahead() -> None:
     driver = ReducerDriver("node1")
     ping(driver, 60 * NS, 0)
-    answered = format_timestamp(driver.now_ns + 60 * NS)
+    pong_timestamp = format_timestamp(driver.now_ns + 60 * NS)
     for _ping in range(2):
         driver.text("node1", '{"type":"ping"}', Kind.SENT)
         driver.wait(5)
-    events = driver.frame("node1", "pong", None, timestamp=answered)
+    events = driver.frame("node1", "pong", None, timestamp=pong_timestamp)
     (slow,) = (event for event in events if event.type == "connection_slow")
     assert "a ping took 10\xa0s" in summary(slow)
 
 
-def test_rest_status_with_an_invalid_field_is_shown_as_partly_skipped() -> None:
+def test_invalid_rest_field_is_reported_as_skipped() -> None:
     driver = ReducerDriver("node1")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 2, 100, THREE) | {"indices": "none"})
     assert driver.state.term == 2

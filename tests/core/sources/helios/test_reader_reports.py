@@ -1,4 +1,4 @@
-"""What a sequence of messages makes of a node's report: requests to peers, parts of a status, and restarts."""
+"""Node reports built from message sequences: peer requests, status fields and restarts."""
 
 import json
 from typing import Any
@@ -35,9 +35,9 @@ class Node:
         self.report = reading.report
         return reading
 
-    def receive(self, second: float, sent: Message, **envelope: object) -> ParseResult[ReaderState]:
+    def receive(self, second: float, frame: Message, **envelope: object) -> ParseResult[ReaderState]:
         """Read a message, with more fields in its envelope."""
-        return self.see(Observation("gateway", self.epoch, int(second * NS), Kind.FRAME, json.dumps(sent | envelope)))
+        return self.see(Observation("gateway", self.epoch, int(second * NS), Kind.FRAME, json.dumps(frame | envelope)))
 
     def reconnect(self, second: int) -> None:
         """Lose the connection, and open the next one."""
@@ -70,7 +70,7 @@ def second_of(part: Sourced[Any] | None) -> float | None:
 
 def test_request_counts_are_kept_until_they_fall_or_pause() -> None:
     node = Node()
-    for second, answered, failed, minimum_ms, kept, fastest_ms in (
+    for second, sample_count, error_count, minimum_ms, expected_seconds, fastest_ms in (
         (100, 0, 0, 0, [100], 0),
         (105, 10, 0, 3, [100, 105], 3),
         (110, 20, 2, 5, [100, 105, 110], 3),
@@ -79,8 +79,8 @@ def test_request_counts_are_kept_until_they_fall_or_pause() -> None:
         (120, 5, 1, 7, [120], 7),
         (140, 50, 1, 8, [140], 7),
     ):
-        counts = node.lead(second, sample_count=answered, error_count=failed, min_latency_ms=minimum_ms).counts
-        assert [count.at_ns / NS for count in counts] == kept
+        counts = node.lead(second, sample_count=sample_count, error_count=error_count, min_latency_ms=minimum_ms).counts
+        assert [count.at_ns / NS for count in counts] == expected_seconds
         assert counts[-1].fastest_ms == fastest_ms
     for second in range(141, 160):
         counts = node.lead(second, sample_count=second, error_count=1).counts
@@ -102,28 +102,28 @@ def test_typical_latency_leaves_out_requests_that_hung(figures: dict[str, int], 
     assert contact.counts == (RequestCounts(100 * NS, 0, 0, typical_ms, figures.get("min", 0)),)
 
 
-def test_rising_errors_are_refusals_unless_a_long_silence_came_first() -> None:
+def test_rising_errors_are_refusals_unless_after_silence() -> None:
     node = Node()
     errors = {100: 0, 120: 1, 125: 1, 140: 2, 175: 3}
     contacts = [node.lead(at, consecutive_errors=count, last_contact_unix=100) for at, count in errors.items()]
     assert [contact.refused_ns for contact in contacts] == [None, 120 * NS, 120 * NS, 140 * NS, 140 * NS]
 
 
-def test_latency_by_kind_of_request_is_preferred_to_that_of_a_status_while_it_is_recent() -> None:
+def test_recent_per_request_latency_beats_status_latency() -> None:
     node = Node()
     node.receive(95, {"type": "latency", "data": {"aggregated": {}}})
     node.lead(100, avg_latency_ms=9)
     node.receive(101, {"type": "latency", "data": latency(peer("b", p50=2))})
     assert second_of(node.report.contacts) == 100
-    for second, typical_ms, measured in ((105, 2, 101), (115, 2, 101), (120, 9, 120), (125, 9, 125)):
+    for second, typical_ms, measured_s in ((105, 2, 101), (115, 2, 101), (120, 9, 120), (125, 9, 125)):
         contact = node.lead(second, avg_latency_ms=9)
         assert contact.counts[-1].typical_ms == typical_ms
-        assert second_of(node.report.latency) == measured
+        assert second_of(node.report.latency) == measured_s
     assert node.report.latency is not None
     assert (node.report.latency.value.peers or {})["b"].aggregated == Stats(0, 9, 0, 0)
 
 
-def test_role_and_term_date_from_the_first_message_that_showed_them() -> None:
+def test_role_and_term_date_from_first_message() -> None:
     node = Node()
     node.receive(1, status(state="Follower", term=0))
     for second, role, term, since in (
@@ -140,9 +140,9 @@ def test_role_and_term_date_from_the_first_message_that_showed_them() -> None:
         assert (node.report is before) == (second not in since)
 
 
-def test_member_list_dates_from_its_first_status_on_a_connection() -> None:
+def test_member_list_dates_from_first_status() -> None:
     node = Node()
-    for second, sent, expected in (
+    for second, frame, expected in (
         (1, status(), (1, True, False)),
         (2, status(), (None, True, False)),
         (3, status(peers=[]), (3, False, False)),
@@ -150,30 +150,30 @@ def test_member_list_dates_from_its_first_status_on_a_connection() -> None:
         (5, status(peers=["a", "b"]), (4, False, False)),
         (6, status(peers=["a", "a", "b"]), (4, False, True)),
     ):
-        report = node.receive(second, sent).report
+        report = node.receive(second, frame).report
         assert (second_of(report.members), report.hides_members, report.lists_itself_twice) == expected
         assert report.statuses[-1].has_leader
     node.reconnect(6)
     assert second_of(node.receive(7, status(peers=["b"])).report.members) == 7
 
 
-def test_snapshot_of_a_status_counts_only_if_it_is_news() -> None:
+def test_status_snapshot_counts_only_if_new() -> None:
     node = Node()
     none = status(snapshot={"has_snapshot": False})
-    sent = [status(snapshot_last=0), none, *(status(snapshot_last=index) for index in (7, 7, 9)), none]
-    since = [second_of(node.receive(second, item).report.snapshot) for second, item in enumerate(sent)]
+    messages = [status(snapshot_last=0), none, *(status(snapshot_last=index) for index in (7, 7, 9)), none]
+    since = [second_of(node.receive(second, item).report.snapshot) for second, item in enumerate(messages)]
     assert since == [None, 1, 2, 2, 4, 4]
 
 
-@pytest.mark.parametrize(("sent", "text"), [(status(uptime="5s"), "5s"), (status(uptime_stats=tracked(5)), "")])
-def test_either_uptime_of_a_status_is_reported(sent: Message, text: str) -> None:
-    known = Node().receive(100, sent).report.uptime
-    assert known is not None
-    assert known.value.current_uptime == text
-    assert known.value.current_ns == 5 * NS
+@pytest.mark.parametrize(("frame", "text"), [(status(uptime="5s"), "5s"), (status(uptime_stats=tracked(5)), "")])
+def test_either_uptime_of_a_status_is_reported(frame: Message, text: str) -> None:
+    reported_uptime = Node().receive(100, frame).report.uptime
+    assert reported_uptime is not None
+    assert reported_uptime.value.current_uptime == text
+    assert reported_uptime.value.current_ns == 5 * NS
 
 
-def test_partial_metrics_are_merged_and_complete_ones_replace_all() -> None:
+def test_partial_metrics_merge_and_full_ones_replace() -> None:
     node = Node()
     gauge = {"type": "gauge", "value": 1}
     steps: list[tuple[Message, set[str], dict[str, int]]] = [
@@ -182,8 +182,8 @@ def test_partial_metrics_are_merged_and_complete_ones_replace_all() -> None:
         ({"type": "custom_metrics", "data": {"b": None, "d": gauge}}, {"d"}, {"a": NS, "c": 2 * NS}),
         (status(custom_metrics={"total_metrics": 1, "metrics": {"c": gauge}}), {"c"}, {}),
     ]
-    for second, (sent, fresh, lacking_ns) in enumerate(steps, 1):
-        report = node.receive(second, sent).report
+    for second, (frame, fresh, lacking_ns) in enumerate(steps, 1):
+        report = node.receive(second, frame).report
         assert report.metrics is not None
         assert set(report.metrics.value.metrics) == {*fresh, *lacking_ns}
         assert report.lacking_metrics_ns == lacking_ns
@@ -214,20 +214,20 @@ RESTARTS: dict[str, tuple[dict[int, Any], tuple[int, int, int] | None, list[int]
 
 
 @pytest.mark.parametrize("case", RESTARTS)
-def test_restart_is_reported_only_if_uptimes_prove_it(case: str) -> None:
+def test_restart_requires_uptime_evidence(case: str) -> None:
     node = Node()
-    (messages, restart_s, kept) = RESTARTS[case]
-    for second, sent in messages.items():
-        if sent is None:
+    (messages, restart_s, expected_seconds) = RESTARTS[case]
+    for second, frame in messages.items():
+        if frame is None:
             node.reconnect(second)
         else:
-            node.receive(second, sent)
+            node.receive(second, frame)
     expected = None if restart_s is None else Restart(*(seconds * NS for seconds in restart_s))
     assert (None if node.report.restart is None else node.report.restart.value) == expected
-    assert [known.at_ns // NS for known in node.report.statuses] == kept
+    assert [entry.at_ns // NS for entry in node.report.statuses] == expected_seconds
 
 
-def test_numbers_show_lost_and_stale_messages_only_within_one_process() -> None:
+def test_sequence_numbers_are_compared_per_process() -> None:
     node = Node()
     steps: list[tuple[Message, str | None, int, int, tuple[int | None, bool]]] = [
         (status(), None, 5, 4, (None, False)),
@@ -237,8 +237,8 @@ def test_numbers_show_lost_and_stale_messages_only_within_one_process() -> None:
         ({"type": "error", "data": {}}, "first", 14, 13, (0, False)),
         (status(), "second", 1, 0, (None, False)),
     ]
-    for sent, boot, seq, prev, expected in steps:
-        reading = node.receive(100, sent, boot=boot, seq=seq, prev=prev, simulated=True)
+    for frame, boot, seq, prev, expected in steps:
+        reading = node.receive(100, frame, boot=boot, seq=seq, prev=prev, simulated=True)
         assert (reading.lost, reading.is_out_of_order, reading.ended_simulation) == (*expected, False)
 
 

@@ -36,16 +36,16 @@ async def test_session_observes_all_frames_and_connection_changes() -> None:
     ]  # fmt: skip
     assert watcher.texts(Kind.SENT) == [subscribe_frame(ALL_TOPICS), PING_FRAME]
     assert watcher.texts(Kind.FRAME) == [STATUS, PONG]
-    kinds = [seen.kind for seen in watcher.seen]
+    kinds = [observation.kind for observation in watcher.seen]
     assert kinds.index(Kind.FRAME) > max(i for i, kind in enumerate(kinds) if kind is Kind.CONNECTION)
-    times_ns = [seen.received_ns for seen in watcher.seen]
+    times_ns = [observation.received_ns for observation in watcher.seen]
     assert times_ns == sorted(times_ns)
-    assert {seen.observer for seen in watcher.seen} == {"node1"}
-    assert {seen.epoch for seen in watcher.seen if seen.kind is not Kind.CONNECTION} == {1}
+    assert {observation.observer for observation in watcher.seen} == {"node1"}
+    assert {observation.epoch for observation in watcher.seen if observation.kind is not Kind.CONNECTION} == {1}
 
 
 @pytest.mark.slow
-async def test_bytes_of_an_incomplete_message_show_that_the_link_is_slow() -> None:
+async def test_partial_message_indicates_slow_link() -> None:
     async def trickle(ws: web.WebSocketResponse, request: web.Request) -> None:
         await ws.send_str(STATUS)
         await watcher.until_phase(Phase.LIVE)
@@ -60,7 +60,7 @@ async def test_bytes_of_an_incomplete_message_show_that_the_link_is_slow() -> No
 
     async with served(SmallGateway(trickle)) as address, watched(address) as (watcher, session):
         await watcher.until(lambda: any(change.cause is Cause.SLOW_LINK for change in watcher.changes))
-        assert {seen.epoch for seen in watcher.seen if seen.kind is not Kind.CONNECTION} == {1}
+        assert {observation.epoch for observation in watcher.seen if observation.kind is not Kind.CONNECTION} == {1}
 
 
 async def test_observations_and_urls_contain_no_secret() -> None:
@@ -126,7 +126,7 @@ async def test_session_reconnects_soon_after_a_suspension() -> None:
     assert "POST /api/auth/refresh" in gateway.calls
 
 
-async def test_buffered_frames_are_received_before_the_timeout_is_checked(
+async def test_buffered_frames_are_read_before_timeout(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     nap_s = 0.1

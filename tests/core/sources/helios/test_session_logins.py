@@ -29,9 +29,9 @@ async def test_refused_password_is_not_sent_again_by_a_reconnect() -> None:
         change = await watcher.until_phase(Phase.REJECTED)
         assert change.cause == Cause.BAD_CREDENTIALS
         assert change.detail == "401 Invalid credentials"
-        refused = len(watcher.changes)
+        change_count = len(watcher.changes)
         session.reconnect_now()
-        await watcher.until(lambda: len(watcher.changes) > refused and watcher.changes[-1].phase is Phase.REJECTED)
+        await watcher.until(lambda: len(watcher.changes) > change_count and watcher.changes[-1].phase is Phase.REJECTED)
     assert gateway.calls == ["POST /api/v1/auth/login"]
 
 
@@ -41,7 +41,7 @@ async def say_hello(ws: web.WebSocketResponse, _request: web.Request) -> None:
 
 
 async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
-    refused = RefusedPasswords()
+    refused_passwords = RefusedPasswords()
     gateways = [SmallGateway() for _number in range(4)]
     for gateway in gateways:
         gateway.hold = say_hello
@@ -52,7 +52,7 @@ async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
         watching = []
         for gateway in gateways:
             address = await running.enter_async_context(served(gateway))
-            watching.append(await running.enter_async_context(watched(address, refused=refused)))
+            watching.append(await running.enter_async_context(watched(address, refused=refused_passwords)))
         for watcher, _session in watching:
             await watcher.until_phase(Phase.BACKOFF)
         for watcher, session in watching:
@@ -73,15 +73,13 @@ async def test_password_refused_at_renewal_is_not_sent_to_any_gateway() -> None:
         (["friendly", "strict", "friendly too"], ["friendly", "strict", "friendly too", "of another cluster"]),
     ],
 )
-async def test_password_is_tried_at_one_gateway_of_a_cluster_until_one_accepts_it(
-    gateways: list[str], expected: list[str]
-) -> None:
-    refused = RefusedPasswords()
+async def test_password_is_tried_at_one_gateway_until_accepted(gateways: list[str], expected: list[str]) -> None:
+    refused_passwords = RefusedPasswords()
     credentials = Credentials("ada", "hunter2")
-    sent = list[str]()
+    attempts = list[str]()
 
     async def send(gateway: str) -> LoginResponse:
-        sent.append(gateway)
+        attempts.append(gateway)
         await asyncio.sleep(0)
         if gateway == "proxy":
             raise CallError(Failure(Cause.BAD_CREDENTIALS, "", diagnosis=Diagnosis.WEB_PAGE))
@@ -91,12 +89,14 @@ async def test_password_is_tried_at_one_gateway_of_a_cluster_until_one_accepts_i
 
     async def log_in(gateway: str, cluster: str = "prod") -> None:
         with suppress(CallError):
-            await refused.log_in(credentials, gateway, partial(send, gateway), is_renewal=False, cluster=cluster)
+            await refused_passwords.log_in(
+                credentials, gateway, partial(send, gateway), is_renewal=False, cluster=cluster
+            )
 
     await asyncio.gather(*map(log_in, gateways))
     await log_in("strict")
     await log_in("of another cluster", "stage")
-    assert sent == expected
+    assert attempts == expected
 
 
 @pytest.mark.parametrize(
@@ -191,7 +191,7 @@ async def test_session_renews_its_token_before_a_reconnect(has_refresh: bool, re
 
 
 @pytest.mark.parametrize("status", [401, 403])
-async def test_login_that_a_web_page_refuses_is_sent_once_and_blames_the_proxy(status: int) -> None:
+async def test_login_refused_by_proxy_page_is_sent_once(status: int) -> None:
     gateway = SmallGateway()
     gateway.login_answers.append((status, "<html>Sign in</html>"))
     async with served(gateway) as address, watched(address) as (watcher, _session):
@@ -203,7 +203,7 @@ async def test_login_that_a_web_page_refuses_is_sent_once_and_blames_the_proxy(s
 
 
 @pytest.mark.parametrize("was_accepted", [False, True])
-async def test_login_that_hangs_holds_up_the_next_briefly_and_not_at_all_once_the_password_has_worked(
+async def test_hung_login_delays_next_only_until_first_success(
     monkeypatch: pytest.MonkeyPatch, *, was_accepted: bool
 ) -> None:
     loop = asyncio.get_running_loop()

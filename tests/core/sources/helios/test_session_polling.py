@@ -1,4 +1,4 @@
-"""REST requests of a session: in addition to a live WebSocket, and instead of one that a proxy blocks."""
+"""A session's REST polling, alongside a live WebSocket or as a fallback when a proxy blocks it."""
 
 import asyncio
 from collections import deque
@@ -60,9 +60,9 @@ def behind_a_proxy(*, status: int = 200, text: str = BODY) -> SmallGateway:
 async def until_answered(watcher: SessionWatcher, session: HeliosSession, number: int) -> None:
     """Advance the clock in steps that allow for pings, until there are so many REST responses."""
     while len(watcher.answers) < number:
-        seen = len(watcher.seen)
+        initial_count = len(watcher.seen)
         watcher.jump(session, 1.2)
-        await watcher.until(lambda: len(watcher.seen) > seen)  # noqa: B023 - awaited here
+        await watcher.until(lambda: len(watcher.seen) > initial_count)  # noqa: B023 - awaited here
 
 
 async def poll_until(watcher: SessionWatcher, session: HeliosSession, holds: Callable[[], bool]) -> None:
@@ -86,7 +86,7 @@ async def test_rest_responses_are_observed_unchanged() -> None:
         await watcher.until_phase(Phase.LIVE)
         await until_answered(watcher, session, 6)
         assert watcher.changes[-1].phase is Phase.LIVE
-    responses = [(seen.source, seen.status, seen.text, seen.epoch) for seen in watcher.answers]
+    responses = [(response.source, response.status, response.text, response.epoch) for response in watcher.answers]
     assert responses == [
         ("GET /admin/cluster/status", 200, BODY, 1),
         ("GET /admin/cluster/latency", 200, BODY, 1),
@@ -99,7 +99,7 @@ async def test_rest_responses_are_observed_unchanged() -> None:
     assert reads == [f"{source}?node=node+1" for source, *_ in responses]
     assert set(gateway.rest_tokens) == {"Bearer token-number-1"}
     assert "token-number" not in repr(watcher.seen)
-    times_ns = [seen.received_ns for seen in watcher.seen]
+    times_ns = [response.received_ns for response in watcher.seen]
     assert times_ns == sorted(times_ns)
 
 
@@ -134,13 +134,13 @@ async def test_hanging_rest_request_ends_after_its_timeout(monkeypatch: pytest.M
     assert watcher.answers[0].source == RestCall.SNAPSHOT.source
 
 
-async def test_unauthorized_rest_request_renews_the_token_and_stays_live() -> None:
+async def test_rest_401_renews_token_and_stays_live() -> None:
     gateway = gateway_with(RestCall.LATENCY)
     gateway.rest[RestCall.LATENCY.value] = deque([(401, "Invalid token\n"), (200, BODY)])
     async with served(gateway) as address, watched(address) as (watcher, session):
         session.poll(LATENCY)
         await until_answered(watcher, session, 2)
-    assert [(seen.status, seen.text) for seen in watcher.answers] == [(401, "Invalid token\n"), (200, BODY)]
+    assert [(response.status, response.text) for response in watcher.answers] == [(401, "Invalid token\n"), (200, BODY)]
     assert gateway.rest_tokens == ["Bearer token-number-1", "Bearer token-number-2"]
     assert gateway.calls.count("POST /api/auth/refresh") == 1
     assert {change.phase for change in watcher.changes[3:]} == {Phase.LIVE}
@@ -192,14 +192,14 @@ async def test_disconnect_from_the_callback_stops_observations() -> None:
 
 async def test_token_is_removed_from_rest_responses() -> None:
     gateway = gateway_with(RestCall.LATENCY, text='{"for":"token-number-1-and-more"}')
-    alone = Credentials(token="token-number-1-and-more")
-    async with served(gateway) as address, watched(address, credentials=alone) as (watcher, session):
+    token_only = Credentials(token="token-number-1-and-more")
+    async with served(gateway) as address, watched(address, credentials=token_only) as (watcher, session):
         session.poll(LATENCY)
         await watcher.until(lambda: len(watcher.answers) == 1)
     assert watcher.answers[0].text == '{"for":"…"}'
 
 
-async def test_has_sent_upgrade_is_true_only_after_the_request_was_sent() -> None:
+async def test_has_sent_upgrade() -> None:
     async with served(gateway_with(RestCall.STATUS)) as address:
         gateway = GatewayClient(Endpoint(address, Credentials(token="t")))
         await gateway.read(RestCall.STATUS, "t")
@@ -228,7 +228,7 @@ async def test_disconnect_cancels_a_rest_request() -> None:
     assert len(watcher.seen) == count
 
 
-async def test_session_cancelled_during_a_rest_request_leaves_no_tasks() -> None:
+async def test_cancel_during_rest_request_leaks_no_tasks() -> None:
     before = asyncio.all_tasks()
     gateway = gateway_with()
     gateway.swallows.add(RestCall.LATENCY.value)
@@ -257,8 +257,12 @@ async def test_status_is_polled_while_a_proxy_blocks_the_websocket() -> None:
     assert [change.phase for change in watcher.changes] == [
         Phase.AUTHENTICATING, Phase.CONNECTING, Phase.POLLING, Phase.SYNCING, Phase.LIVE,
     ]  # fmt: skip
-    assert {(seen.source, seen.status, seen.text) for seen in watcher.answers} == {(RestCall.STATUS.source, 200, BODY)}
-    phases = [connection_change(seen).phase if seen.kind is Kind.CONNECTION else None for seen in watcher.seen]
+    assert {(response.source, response.status, response.text) for response in watcher.answers} == {
+        (RestCall.STATUS.source, 200, BODY)
+    }
+    phases = [
+        connection_change(response).phase if response.kind is Kind.CONNECTION else None for response in watcher.seen
+    ]
     assert phases.index(Phase.POLLING) < watcher.seen.index(watcher.answers[0])
 
 
@@ -276,11 +280,11 @@ async def test_proxy_that_ignores_the_upgrade_blocks_the_websocket(
     assert change.detail.startswith("127.0.0.1:")
 
 
-async def test_server_that_returns_its_start_page_is_not_a_helios_gateway() -> None:
+async def test_start_page_is_not_a_gateway() -> None:
     gateway = gateway_with(RestCall.STATUS, text="<!DOCTYPE html><title>Welcome</title>")
     gateway.socket_answers.append((400, "<!DOCTYPE html>"))
-    alone = Credentials(token="given-token-of-the-user")
-    async with served(gateway) as address, watched(address, credentials=alone) as (watcher, _session):
+    token_only = Credentials(token="given-token-of-the-user")
+    async with served(gateway) as address, watched(address, credentials=token_only) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
     assert change.cause == Cause.NOT_HELIOS
     assert change.detail == "400 Bad Request"

@@ -19,7 +19,7 @@ from tests.core.sources.helios.small_gateway import (
 from tests.support.trust import server_tls, trusting
 
 
-async def test_user_without_admin_role_is_rejected_with_the_gateways_message() -> None:
+async def test_non_admin_is_rejected_with_gateway_message() -> None:
     gateway = SmallGateway()
     gateway.socket_answers.append((403, "Admin permission\x1b[31m required\n" + "x" * 5000))
     async with served(gateway) as address, watched(address) as (watcher, _session):
@@ -120,7 +120,7 @@ async def test_tls_to_a_plain_http_port_is_reported() -> None:
     assert change.detail == f"127.0.0.1:{address.port}: the port does not use TLS"
 
 
-async def test_untrusted_certificate_is_rejected_before_anything_is_sent() -> None:
+async def test_untrusted_certificate_fails_before_sending() -> None:
     gateway = SmallGateway()
     async with served(gateway, server_tls(trustme.CA())) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.BACKOFF)
@@ -148,8 +148,8 @@ async def test_plain_http_to_a_tls_port_suggests_https() -> None:
     gateway = SmallGateway()
     async with AsyncExitStack() as stack:
         address = await stack.enter_async_context(served(gateway, server_tls(trustme.CA())))
-        plain = Address("http", "127.0.0.1", address.port)
-        watcher, _session = await stack.enter_async_context(watched(plain))
+        http_address = Address("http", "127.0.0.1", address.port)
+        watcher, _session = await stack.enter_async_context(watched(http_address))
         change = await watcher.until_phase(Phase.BACKOFF)
     assert change.detail == f"127.0.0.1:{address.port}: closed without a response; the port may require https"
     assert gateway.calls == []

@@ -41,7 +41,7 @@ async def test_each_message_arrives_once_while_tokens_are_renewed() -> None:
         async with watched(parse_address(server.url), credentials=LOGIN) as (watcher, session):
             await watcher.until_phase(Phase.LIVE)
             since = len(watcher.changes)
-            sent = 0
+            sent_count = 0
 
             def received() -> list[int]:
                 messages = map(json.loads, watcher.texts(Kind.FRAME))
@@ -50,11 +50,11 @@ async def test_each_message_arrives_once_while_tokens_are_renewed() -> None:
             async with asyncio.timeout(60):
                 while len({token for token, _topics in server.subscriptions} - server.sockets.keys()) < 3:
                     server.expires_s = watcher.now_ns() / 1e9 + 40
-                    sent += 1
-                    await server.push("snapshot", {"index": sent})
-                    await watcher.until(lambda: sent in received())  # noqa: B023 - it is awaited at once
+                    sent_count += 1
+                    await server.push("snapshot", {"index": sent_count})
+                    await watcher.until(lambda: sent_count in received())  # noqa: B023 - it is awaited at once
                     watcher.jump(session, 1)
-            assert received() == list(range(1, sent + 1))
+            assert received() == list(range(1, sent_count + 1))
             assert {change.phase for change in watcher.changes[since:]} == {Phase.LIVE}
             assert {observation.epoch for observation in watcher.seen if observation.kind is Kind.FRAME} == {1}
 
@@ -66,7 +66,7 @@ async def start_renewal(watcher: SessionWatcher, session: HeliosSession) -> None
 
 
 @pytest.mark.slow
-async def test_what_waited_on_the_new_socket_does_not_turn_back_the_uptime() -> None:
+async def test_buffered_messages_do_not_rewind_uptime() -> None:
     gateway = SmallGateway()
     sockets = []
     gateway.expires_in = 10
@@ -89,7 +89,7 @@ async def test_what_waited_on_the_new_socket_does_not_turn_back_the_uptime() -> 
 
 
 @pytest.mark.slow
-async def test_old_socket_stays_if_the_new_one_is_closed_without_a_message() -> None:
+async def test_old_socket_is_kept_if_new_one_closes_silently() -> None:
     gateway = SmallGateway()
     sockets = []
     gateway.expires_in = 10

@@ -54,9 +54,9 @@ async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: tru
 async def test_proxy_from_the_environment_is_used(authority: trustme.CA, monkeypatch: pytest.MonkeyPatch) -> None:
     async with (
         served(SmallGateway(), server_tls(authority, INTERNAL)) as address,
-        proxied(address.port, PROXY_LOGIN) as found,
+        proxied(address.port, PROXY_LOGIN) as running_proxy,
     ):
-        proxy, where = found
+        proxy, where = running_proxy
         monkeypatch.setenv("HTTPS_PROXY", f"http://{PROXY_LOGIN}@{where}")
         async with watched(replace(address, host=INTERNAL), tls=trusting(authority)) as (watcher, _session):
             await watcher.until_phase(Phase.LIVE)
@@ -138,8 +138,8 @@ def resolve_to(monkeypatch: pytest.MonkeyPatch, ip: str) -> None:
     """Resolve every name to this address."""
     real = socket.getaddrinfo
 
-    def resolve(_host: str, *details: Any, **named: Any) -> Any:
-        return real(ip, *details, **named)
+    def resolve(_host: str, *details: Any, **kwargs: Any) -> Any:
+        return real(ip, *details, **kwargs)
 
     monkeypatch.setattr(socket, "getaddrinfo", resolve)
 

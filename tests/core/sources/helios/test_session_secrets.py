@@ -1,4 +1,4 @@
-"""What remains of a secret that a gateway repeats, and of data that only looks like one."""
+"""Redaction of secrets echoed by a gateway, without corrupting data that resembles them."""
 
 import json
 from collections import deque
@@ -28,9 +28,7 @@ async def observe(password: str, *frames: str, close_reason: str = "") -> Sessio
 
 
 @pytest.mark.parametrize("password", ["Qz", "Qz7-x", "Qz-horse-staple", 'Qz"<\\ü'])
-async def test_secrets_are_removed_from_all_that_is_not_ordinary_data(
-    password: str, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_secrets_are_redacted_outside_ordinary_data(password: str, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("DEBUG", "helios_desktop")
     sentence = f"ada:{password} tk-7 rf-8 failed"
     frames = [
@@ -44,8 +42,8 @@ async def test_secrets_are_removed_from_all_that_is_not_ordinary_data(
         message_text("error", {"error": sentence + "x" * 100_000}),
     ]
     watcher = await observe(password, *frames, close_reason=sentence)
-    kept = "".join(observation.text for observation in watcher.seen) + caplog.text
-    assert [secret for secret in ("Qz", "tk-7", "rf-8") if secret in kept] == []
+    output = "".join(observation.text for observation in watcher.seen) + caplog.text
+    assert [secret for secret in ("Qz", "tk-7", "rf-8") if secret in output] == []
     assert [text.count("ada:… … … failed") for text in watcher.texts(Kind.FRAME)] == [1, 1, 2, 1, 1, 1, 1, 1]
     assert watcher.changes[-1].detail.endswith("ada:… … … failed")
 

@@ -1,4 +1,4 @@
-"""The exact steps of a session whose clock stands still unless the test moves it."""
+"""Step-by-step session behaviour under a manually advanced clock."""
 
 import asyncio
 import logging
@@ -54,8 +54,8 @@ class ManualGateway(SmallGateway):
     async def _listen(self, ws: web.WebSocketResponse, _request: web.Request) -> None:
         texts: list[str] = []
         self._sockets.append((ws, texts))
-        async for received in ws:
-            texts += [received.data]
+        async for frame in ws:
+            texts += [frame.data]
 
     async def expect(self, number: int, *expected: str) -> web.WebSocketResponse:
         """Wait until a socket has received exactly these further messages, and return it."""
@@ -67,7 +67,7 @@ class ManualGateway(SmallGateway):
         return ws
 
 
-async def test_each_renewal_joins_both_sockets_and_closes_the_old_one() -> None:
+async def test_renewal_merges_sockets_and_closes_old() -> None:
     gateway = ManualGateway()
     pong = message("pong", None)
     async with served(gateway) as address, watched(address, watcher=StillWatcher()) as (watcher, session):
@@ -109,7 +109,7 @@ async def test_socket_that_can_be_resumed_is_kept_at_a_renewal() -> None:
 
 
 @pytest.mark.parametrize(("frame_ns", "at_once"), [(0, BURST_MESSAGES), (BURST_NS // 2, 4)])
-async def test_burst_lets_other_tasks_run_after_a_number_of_messages_or_a_time(frame_ns: int, at_once: int) -> None:
+async def test_burst_yields_after_count_or_time_limit(frame_ns: int, at_once: int) -> None:
     gateway = ManualGateway()
     counts = [0]
     async with served(gateway) as address, watched(address, watcher=StillWatcher(frame_ns)) as (watcher, _session):
@@ -146,7 +146,7 @@ async def test_backoff_is_logged_is_idle_and_can_be_skipped(caplog: pytest.LogCa
     assert watcher.texts(Kind.SENT) == [SUBSCRIBE, PING_FRAME]
 
 
-async def test_reason_for_missing_data_is_shown_until_it_is_no_longer_polled() -> None:
+async def test_missing_data_reason_clears_when_polling_stops() -> None:
     gateway = SmallGateway()
     gateway.rest[RestCall.LATENCY] = deque([(200, "x" * (MAX_MESSAGE_BYTES + 1)), (403, "Forbidden")])
     async with served(gateway) as address, watched(address, watcher=StillWatcher()) as (watcher, session):

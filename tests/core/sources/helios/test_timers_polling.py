@@ -28,32 +28,34 @@ NONE: Final[frozenset[RestCall]] = frozenset()
 class _SchedulerDriver:
     """A scheduler, its clock, and the start of each request."""
 
-    def __init__(self, wanted: frozenset[RestCall] = ALL) -> None:
+    def __init__(self, polled_calls: frozenset[RestCall] = ALL) -> None:
         self.scheduler = PollScheduler()
-        self.scheduler.calls = wanted
+        self.scheduler.calls = polled_calls
         self.now_ns = START_NS
         self.starts: list[tuple[int, RestCall]] = []
 
-    def start(self, needed: frozenset[RestCall] = NONE) -> StartRead:
+    def start(self, required_calls: frozenset[RestCall] = NONE) -> StartRead:
         """Advance the time until a request is due, and start it."""
-        due = self.scheduler.next_call(needed)
-        assert due is not None
-        self.now_ns = max(self.now_ns, due.at_ns)
-        read = self.scheduler.start(due.call, "token", self.now_ns)
-        self.starts.append((self.now_ns - START_NS, due.call))
-        return read
+        next_call = self.scheduler.next_call(required_calls)
+        assert next_call is not None
+        self.now_ns = max(self.now_ns, next_call.at_ns)
+        request = self.scheduler.start(next_call.call, "token", self.now_ns)
+        self.starts.append((self.now_ns - START_NS, next_call.call))
+        return request
 
-    def answer(self, status: int | None = 200, *, after_s: float = 0.0, needed: frozenset[RestCall] = NONE) -> None:
+    def answer(
+        self, status: int | None = 200, *, after_s: float = 0.0, required_calls: frozenset[RestCall] = NONE
+    ) -> None:
         """Start the next request, and end it with this status."""
-        read = self.start(needed)
+        request = self.start(required_calls)
         self.now_ns += int(after_s * NS)
-        assert self.scheduler.end(read.number, status, self.now_ns) is read
+        assert self.scheduler.end(request.number, status, self.now_ns) is request
 
     def waits_s(self) -> float:
         """Return the seconds until the next request."""
-        due = self.scheduler.next_call(NONE)
-        assert due is not None
-        return max(0.0, (due.at_ns - self.now_ns) / NS)
+        next_call = self.scheduler.next_call(NONE)
+        assert next_call is not None
+        return max(0.0, (next_call.at_ns - self.now_ns) / NS)
 
 
 def test_nothing_is_scheduled_without_polled_resources() -> None:
@@ -73,27 +75,27 @@ def test_each_resource_is_polled_at_its_interval() -> None:
     while driver.now_ns < START_NS + 600 * NS:
         driver.answer()
     for call, period_s in POLL_INTERVALS_S.items():
-        starts_ns = [at_ns for at_ns, started in driver.starts if started is call]
+        starts_ns = [at_ns for at_ns, started_call in driver.starts if started_call is call]
         assert len(starts_ns) == pytest.approx(600 / period_s, rel=0.15)
         assert min(later - earlier for earlier, later in pairwise(starts_ns)) >= period_s * NS
 
 
 def test_only_one_request_is_in_progress() -> None:
     driver = _SchedulerDriver()
-    read = driver.start()
+    request = driver.start()
     assert driver.scheduler.next_call(NONE) is None
     assert driver.scheduler.soonest(RestCall.STATUS) is None
-    assert driver.scheduler.cancel() == CancelRead(read.number)
+    assert driver.scheduler.cancel() == CancelRead(request.number)
     assert driver.scheduler.cancel() is None
     assert driver.scheduler.next_call(NONE) is not None
 
 
 def test_late_response_is_ignored() -> None:
     driver = _SchedulerDriver()
-    read = driver.start()
+    request = driver.start()
     driver.scheduler.cancel()
     driver.start()
-    assert driver.scheduler.end(read.number, 429, driver.now_ns) is None
+    assert driver.scheduler.end(request.number, 429, driver.now_ns) is None
     assert driver.scheduler.next_call(NONE) is None
 
 
@@ -131,7 +133,7 @@ def test_rate_limit_pause_doubles_up_to_a_maximum() -> None:
     assert driver.waits_s() == FIRST_LIMIT_PAUSE_S
 
 
-def test_request_without_response_does_not_reset_the_rate_limit_pause() -> None:
+def test_unanswered_request_keeps_rate_limit_pause() -> None:
     driver = _SchedulerDriver(frozenset({RestCall.UPTIME}))
     driver.answer(None)
     assert driver.waits_s() == POLL_INTERVALS_S[RestCall.UPTIME]
@@ -159,7 +161,7 @@ def test_required_resource_is_polled_even_if_unavailable() -> None:
     status = frozenset({RestCall.STATUS})
     driver = _SchedulerDriver(NONE)
     for _ in range(3):
-        driver.answer(404, needed=status)
+        driver.answer(404, required_calls=status)
     assert [at_ns / NS for at_ns, _ in driver.starts] == [0, 5, 10]
 
 
@@ -168,11 +170,11 @@ def test_pause_ends_when_the_resource_becomes_available() -> None:
     driver = _SchedulerDriver(status)
     driver.answer(404)
     driver.now_ns += 5 * NS
-    driver.answer(200, needed=status)
+    driver.answer(200, required_calls=status)
     assert driver.waits_s() == POLL_INTERVALS_S[RestCall.STATUS]
 
 
-def test_unauthorized_resource_is_paused_until_there_is_a_new_token() -> None:
+def test_unauthorized_resource_waits_for_new_token() -> None:
     driver = _SchedulerDriver(frozenset({RestCall.LATENCY}))
     driver.answer(401)
     assert driver.waits_s() == REFUSED_PAUSE_S
@@ -183,7 +185,7 @@ def test_unauthorized_resource_is_paused_until_there_is_a_new_token() -> None:
     assert driver.waits_s() == REFUSED_PAUSE_S
 
 
-def test_new_token_does_not_end_the_pause_of_an_unavailable_resource() -> None:
+def test_new_token_keeps_unavailable_resource_paused() -> None:
     driver = _SchedulerDriver(frozenset({RestCall.LATENCY}))
     for status in (401, 200, 404):
         driver.answer(status)
@@ -223,29 +225,29 @@ def test_rate_limit_is_respected_in_any_sequence(
 ) -> None:
     driver = _SchedulerDriver()
     quiet_until_ns = started_ns = 0
-    for what, status, seconds, calls, is_at_once in happenings:
+    for action, status, seconds, calls, is_at_once in happenings:
         driver.now_ns += int(seconds * NS)
-        if what == "want":
+        if action == "want":
             driver.scheduler.calls = calls
-        elif what == "another token":
+        elif action == "another token":
             driver.scheduler.clear_auth_pauses()
-        if what not in {"answer", "cancel"}:
+        if action not in {"answer", "cancel"}:
             continue
-        due = driver.scheduler.soonest(RestCall.STATUS) if is_at_once else driver.scheduler.next_call(NONE)
-        if due is None:
+        next_call = driver.scheduler.soonest(RestCall.STATUS) if is_at_once else driver.scheduler.next_call(NONE)
+        if next_call is None:
             assert not driver.scheduler.calls
             continue
-        assert is_at_once or due.call in driver.scheduler.calls
-        driver.now_ns = max(driver.now_ns, due.at_ns)
+        assert is_at_once or next_call.call in driver.scheduler.calls
+        driver.now_ns = max(driver.now_ns, next_call.at_ns)
         assert driver.now_ns - started_ns >= MIN_INTERVAL_S * NS
         assert driver.now_ns >= quiet_until_ns
         started_ns = driver.now_ns
-        read = driver.scheduler.start(due.call, "token", driver.now_ns)
+        request = driver.scheduler.start(next_call.call, "token", driver.now_ns)
         driver.now_ns += int(seconds * NS)
-        if what == "cancel":
+        if action == "cancel":
             assert driver.scheduler.cancel() is not None
             continue
-        driver.scheduler.end(read.number, status, driver.now_ns)
+        driver.scheduler.end(request.number, status, driver.now_ns)
         if status == 429:
             quiet_until_ns = driver.now_ns + int(FIRST_LIMIT_PAUSE_S * NS)
 
@@ -253,9 +255,9 @@ def test_rate_limit_is_respected_in_any_sequence(
 @pytest.mark.fuzz
 @given(_CALLS.filter(bool), st.lists(_STATUSES, max_size=40), st.lists(st.sampled_from([0.0, 0.3, 8.0]), min_size=1))
 def test_every_polled_resource_is_requested_eventually(
-    wanted: frozenset[RestCall], statuses: list[int | None], answer_times_s: list[float]
+    polled_calls: frozenset[RestCall], statuses: list[int | None], answer_times_s: list[float]
 ) -> None:
-    driver = _SchedulerDriver(wanted)
+    driver = _SchedulerDriver(polled_calls)
     for i, status in enumerate(statuses):
         driver.answer(status, after_s=answer_times_s[i % len(answer_times_s)])
     after_ns = driver.now_ns + int((REFUSED_PAUSE_S + MAX_LIMIT_PAUSE_S) * NS)
@@ -264,7 +266,7 @@ def test_every_polled_resource_is_requested_eventually(
         driver.answer(200, after_s=answer_times_s[i % len(answer_times_s)])
         if driver.now_ns > after_ns + max(POLL_INTERVALS_S.values()) * NS:
             break
-    assert {call for _, call in driver.starts} == wanted
+    assert {call for _, call in driver.starts} == polled_calls
     # Check the last two minutes as well: slow responses must not starve a resource.
     last_ns = driver.starts[-1][0] - 2 * int(max(POLL_INTERVALS_S.values()) * NS)
-    assert {call for at_ns, call in driver.starts if at_ns > last_ns} == wanted
+    assert {call for at_ns, call in driver.starts if at_ns > last_ns} == polled_calls

@@ -29,7 +29,7 @@ TOKEN = "eyJhbGciOiJIUzI1NiJ9.e30.x-_="
 
 
 @pytest.mark.parametrize(
-    "pasted",
+    "text",
     [
         "{}",
         "Bearer {}",
@@ -44,8 +44,8 @@ TOKEN = "eyJhbGciOiJIUzI1NiJ9.e30.x-_="
         "\xa0{}\xa0",
     ],
 )
-def test_pasted_token_is_cleaned(pasted: str) -> None:
-    assert clean_token(pasted.format(TOKEN)) == TOKEN
+def test_pasted_token_is_cleaned(text: str) -> None:
+    assert clean_token(text.format(TOKEN)) == TOKEN
 
 
 @pytest.mark.parametrize("token", ["bearer-token", "-Hidden", "authorization", "0123456789abcdef"])
@@ -53,7 +53,7 @@ def test_token_that_resembles_a_header_is_unchanged(token: str) -> None:
     assert clean_token(token) == token
 
 
-def test_next_step_depends_on_the_diagnosis_and_not_on_the_detail() -> None:
+def test_next_step_depends_only_on_diagnosis() -> None:
     advice = "Renew the certificate of the member."
     assert explain(Cause.TLS, "", "member", Diagnosis.SERVER_CERTIFICATE_EXPIRED).next_step == advice
     # So it is in a recording of 0.2.0, and a server can send any text.

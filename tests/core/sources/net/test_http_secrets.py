@@ -1,4 +1,4 @@
-"""Where the clients of all sources send a secret, and what remains of one that a server repeats."""
+"""Restrictions on where clients send secrets, and redaction of secrets that a server echoes."""
 
 import html
 import json
@@ -71,11 +71,9 @@ async def failure_of_login(source: str, host: str, port: int, *, allows_plain_te
 
 @SOURCES
 @pytest.mark.parametrize("host", [OTHER_MACHINE, "member.localhost"])
-async def test_password_goes_unencrypted_to_another_machine_only_if_allowed(
-    source: str, host: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_remote_plaintext_password_needs_opt_in(source: str, host: str, monkeypatch: pytest.MonkeyPatch) -> None:
     resolve = socket.getaddrinfo
-    monkeypatch.setattr(socket, "getaddrinfo", lambda _host, *rest, **more: resolve(OTHER_MACHINE, *rest, **more))
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _host, *rest, **kwargs: resolve(OTHER_MACHINE, *rest, **kwargs))
     monkeypatch.setattr(socket.socket, "getpeername", lambda _socket: (OTHER_MACHINE, 1))
     monkeypatch.setenv("no_proxy", "*")
     async with serving(source) as (port, logins):
@@ -132,18 +130,20 @@ async def test_token_that_a_member_repeats_is_redacted() -> None:
 
 @pytest.mark.parametrize("login", [{"ETCDCTL_USER": "root:pw"}, {"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": "pw"}])
 async def test_secrets_leave_the_environment_and_still_log_in(login: dict[str, str]) -> None:
-    kept = {"ETCDCTL_ENDPOINTS": "localhost:2379", "PATH": "/bin"}
-    environment = kept | login | {"HELIOS_TOKEN": "", "ETCDCTL_AUTH_JWT_TOKEN": "t", "ETCD_ROOT_PASSWORD": "p"}
-    taken = take_secrets(environment)
-    assert environment == kept
+    other_variables = {"ETCDCTL_ENDPOINTS": "localhost:2379", "PATH": "/bin"}
+    environment = (
+        other_variables | login | {"HELIOS_TOKEN": "", "ETCDCTL_AUTH_JWT_TOKEN": "t", "ETCD_ROOT_PASSWORD": "p"}
+    )
+    extracted_secrets = take_secrets(environment)
+    assert environment == other_variables
     source = SourceOptions(name="etcd://127.0.0.1:2379")
     config = await resolve_cluster(
-        source, saved_clusters=SavedClusters(), secrets=Secrets(), environment=taken, prompt=None
+        source, saved_clusters=SavedClusters(), secrets=Secrets(), environment=extracted_secrets, prompt=None
     )
     assert config.credentials == Credentials("root", "pw")
 
 
-def test_no_nats_client_is_admitted_that_falls_back_from_tls_to_plain_text() -> None:
+def test_nats_requirement_excludes_tls_downgrade() -> None:
     project = tomllib.loads((Path(__file__).parents[4] / "pyproject.toml").read_text("utf-8"))["project"]
-    (required,) = (Requirement(text) for text in project["optional-dependencies"]["nats"])
-    assert "2.16.99" not in required.specifier
+    (requirement,) = (Requirement(text) for text in project["optional-dependencies"]["nats"])
+    assert "2.16.99" not in requirement.specifier

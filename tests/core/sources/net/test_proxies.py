@@ -1,4 +1,4 @@
-"""Which variable chooses the proxy. The expected values are what curl 7.88 and etcdctl 3.5 did."""
+"""Precedence of proxy environment variables. Expected values match curl 7.88 and etcdctl 3.5."""
 
 import pytest
 
@@ -31,11 +31,11 @@ def environment(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_order_of_the_variables(
     source: str, scheme: Scheme, expected: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    used = []
+    used_proxies = []
     while proxy := proxy_of(Address(scheme, "db", 2379, source=source)):
-        used.append(proxy.variable)
+        used_proxies.append(proxy.variable)
         monkeypatch.setenv(proxy.variable, "")
-    assert used == expected
+    assert used_proxies == expected
 
 
 @pytest.mark.parametrize(

@@ -55,10 +55,10 @@ async def test_page_of_a_proxy_is_explained_for_each_kind_of_request(status: int
 
 async def test_remembered_refusal_still_names_the_proxy() -> None:
     failure = Failure(Cause.BAD_CREDENTIALS, "403 Forbidden", diagnosis=Diagnosis.LOGIN_INTERCEPTED)
-    refused = RefusedPasswords()
+    refused_passwords = RefusedPasswords()
     log_in = AsyncMock(side_effect=CallError(failure))
     for _attempt in range(2):
         with pytest.raises(CallError) as raised:
-            await refused.log_in(Credentials("ada", "secret"), "gw", log_in, is_renewal=True)
+            await refused_passwords.log_in(Credentials("ada", "secret"), "gw", log_in, is_renewal=True)
         assert raised.value.failure == failure
     log_in.assert_awaited_once()

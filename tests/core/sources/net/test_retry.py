@@ -1,4 +1,4 @@
-"""When sessions retry what they were rejected for."""
+"""Retry scheduling after a session is rejected."""
 
 import pytest
 
@@ -10,18 +10,18 @@ INTERCEPTED = ConnectionChange(Phase.REJECTED, Cause.BAD_CREDENTIALS, diagnosis=
 REJECTIONS = {cause for cause in Cause if needs_user(cause, has_worked=False)}
 
 
-def attempts_of(rejected: ConnectionChange, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
+def attempts_of(rejection: ConnectionChange, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
     """Return when the members a, b and c retry. Each attempt before `fixed_s` fails."""
     retries = Retries(has_user=False)
     attempts = []
     for name in "abc":
-        retries.on_change(name, rejected, 0)
+        retries.on_change(name, rejection, 0)
     for now_s in range(seconds):
         for name in retries.take_due(now_s * NS):
             attempts.append((now_s, name))
             is_fixed = fixed_s is not None and now_s >= fixed_s
             retries.on_change(name, ConnectionChange(Phase.CONNECTING, Cause.ASKED), now_s * NS)
-            retries.on_change(name, ConnectionChange(Phase.LIVE) if is_fixed else rejected, now_s * NS)
+            retries.on_change(name, ConnectionChange(Phase.LIVE) if is_fixed else rejection, now_s * NS)
     return attempts
 
 
@@ -53,7 +53,7 @@ def test_other_members_follow_a_login_that_works() -> None:
 
 
 @pytest.mark.parametrize("cause", [Cause.UNAPPROVED, Cause.UNSUPPORTED, Cause.BAD_CREDENTIALS])
-def test_unsupported_address_and_refused_password_are_not_repeated(cause: Cause) -> None:
+def test_no_retry_for_unsupported_address_or_bad_password(cause: Cause) -> None:
     assert not attempts_of(ConnectionChange(Phase.REJECTED, cause), 2_000)
 
 

@@ -1,4 +1,4 @@
-"""A stream that nobody waits for any more, and one that the server resets."""
+"""Cancelled streams and server-side stream resets."""
 
 import asyncio
 import socket
@@ -37,7 +37,7 @@ def silent_server() -> Iterator[Address]:
         thread.join()
 
 
-async def test_stream_that_is_cancelled_as_its_handshake_ends_is_closed_at_once(silent_server: Address) -> None:
+async def test_cancel_at_end_of_handshake_closes_stream(silent_server: Address) -> None:
     class Cancelling(Receiver):
         def connection_made(self, transport: asyncio.BaseTransport) -> None:
             opening.cancel()

@@ -1,4 +1,4 @@
-"""The files for TLS, and their renewal."""
+"""Loading and reloading TLS certificates and keys."""
 
 import os
 import sys
@@ -62,7 +62,7 @@ def test_invalid_path_of_a_ca_file_is_reported() -> None:
         Tls("ca\0.pem").context()
 
 
-def test_earlier_certificate_stays_in_use_until_both_files_are_renewed(tmp_path: Path) -> None:
+def test_old_certificate_is_used_until_both_files_renew(tmp_path: Path) -> None:
     authority = trustme.CA()
     certificate = tmp_path / "client.crt"
     key = tmp_path / "client.key"
@@ -108,12 +108,12 @@ def test_wrong_key_in_a_pipe_is_reported(tmp_path: Path) -> None:
         Tls("", certificate, key).context()
 
 
-def test_encrypted_key_is_refused_without_asking_at_the_terminal(tmp_path: Path) -> None:
-    issued = trustme.CA().issue_cert("client")
+def test_encrypted_key_is_refused_without_prompt(tmp_path: Path) -> None:
+    client_cert = trustme.CA().issue_cert("client")
     certificate = tmp_path / "client.pem"
     key = tmp_path / "client.key"
-    certificate.write_bytes(issued.cert_chain_pems[0].bytes())
-    private = serialization.load_pem_private_key(issued.private_key_pem.bytes(), None)
+    certificate.write_bytes(client_cert.cert_chain_pems[0].bytes())
+    private = serialization.load_pem_private_key(client_cert.private_key_pem.bytes(), None)
     encryption = serialization.BestAvailableEncryption(b"passphrase")
     key.write_bytes(private.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
     with pytest.raises(TrustError, match=r"client\.key is encrypted"):

@@ -1,4 +1,4 @@
-"""Certificates are read without trusting them."""
+"""Parsing untrusted certificates."""
 
 import ssl
 from datetime import UTC, datetime
@@ -17,7 +17,7 @@ ISSUED = trustme.CA(organization_name="Ours").issue_cert(
 DER = ssl.PEM_cert_to_DER_cert(ISSUED.cert_chain_pems[0].bytes().decode())
 
 
-def test_certificate_is_found_after_its_key_and_its_names_are_printable() -> None:
+def test_certificate_after_key_has_printable_names() -> None:
     assert read_pem(ISSUED.private_key_and_cert_chain_pem.bytes()) == X509(
         "one [2J", "Ours", int(FROM.timestamp()), int(UNTIL.timestamp()), ("one.example", "::1"), is_for_clients=True
     )
@@ -25,6 +25,6 @@ def test_certificate_is_found_after_its_key_and_its_names_are_printable() -> Non
 
 
 @given(st.integers(0, len(DER)), st.binary(max_size=4), st.integers(0, 8))
-def test_damaged_certificate_raises_no_error(position: int, inserted: bytes, removed: int) -> None:
-    found = read_der(DER[:position] + inserted + DER[position + removed :])
-    assert found is None or "".join((found.subject, found.issuer, *found.hosts)).isprintable()
+def test_damaged_certificate_raises_no_error(position: int, insertion: bytes, removed_count: int) -> None:
+    certificate = read_der(DER[:position] + insertion + DER[position + removed_count :])
+    assert certificate is None or "".join((certificate.subject, certificate.issuer, *certificate.hosts)).isprintable()

@@ -1,4 +1,4 @@
-"""Recorders that each decide for themselves divide a cluster, from any start and in any order."""
+"""Decentralized assignment of clusters to recorders converges from any initial state and in any order."""
 
 from collections import Counter
 
@@ -18,14 +18,14 @@ def configured(live: dict[str, Presence]) -> list[str]:
 
 
 @given(fleets)
-def test_simultaneous_decisions_leave_two_watchers_and_lose_no_knowledge(live: dict[str, Presence]) -> None:
+def test_simultaneous_decisions_keep_two_best_watchers(live: dict[str, Presence]) -> None:
     willing = {name for name in configured(live) if should_watch(name, "orders", live)}
     assert len(willing) >= min(2, len(configured(live)))
     assert willing >= set(watchers("orders", live)[:2])
 
 
 @given(fleets)
-def test_division_settles_on_the_same_two_whatever_the_start(live: dict[str, Presence]) -> None:
+def test_assignment_converges_from_any_state(live: dict[str, Presence]) -> None:
     fresh = dict.fromkeys(configured(live), Presence("new", {}))
     for name in configured(live) * 2:
         live[name] = Presence(live[name].configuration, {"orders": BEST} if should_watch(name, "orders", live) else {})
@@ -33,14 +33,14 @@ def test_division_settles_on_the_same_two_whatever_the_start(live: dict[str, Pre
 
 
 @given(fleets)
-def test_all_agree_on_the_lease_and_its_holder_gets_data_if_any_does(live: dict[str, Presence]) -> None:
+def test_lease_order_is_consistent_and_prefers_data(live: dict[str, Presence]) -> None:
     order = watchers("orders", live)
     assert order == watchers("orders", dict(reversed(live.items())))
     has_data = [live[name].watched["orders"].has_data for name in order]
     assert any(has_data[:1]) == any(has_data)
 
 
-def test_shares_are_even_and_only_a_new_recorder_gains_clusters() -> None:
+def test_shares_are_even_and_move_only_to_new_recorder() -> None:
     def shares(names: str) -> set[tuple[str, int]]:
         live = dict.fromkeys(names, Presence("same", {}))
         return {(name, number) for name in names for number in range(1000) if should_watch(name, f"c{number}", live)}

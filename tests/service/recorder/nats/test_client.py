@@ -1,4 +1,4 @@
-"""What our client adds to that of nats-py. It uses private names, so these tests must pass with each version."""
+"""Extensions to the nats-py client. They use its private API, so these tests must pass with every version."""
 
 import asyncio
 import ssl
@@ -19,15 +19,15 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize("login", [{"user": "gateway", "password": "s3cret"}, {"token": "s3cret"}])
 @pytest.mark.parametrize(("is_local", "is_allowed"), [(True, False), (False, True), (False, False)])
-async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
+async def test_remote_plaintext_secret_needs_opt_in(
     login: dict[str, str], is_local: bool, is_allowed: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    received = asyncio.Queue[bytes]()
+    requests = asyncio.Queue[bytes]()
 
     async def greet(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer):
             writer.write(b'INFO {"auth_required":true}\r\n')
-            received.put_nowait(await reader.readline())
+            requests.put_nowait(await reader.readline())
 
     # The name says that it is this machine. What counts is where the connection leads.
     monkeypatch.setattr(Address, "is_loopback", property(lambda address: is_local or address.host == "localhost"))
@@ -35,7 +35,7 @@ async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
         access = NatsConfig((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
         connection = NatsConnection(access, allows_plain_text=is_allowed)
         async with in_background(connection.open(), "connecting"):
-            assert (b"s3cret" in await received.get()) is (is_local or is_allowed)
+            assert (b"s3cret" in await requests.get()) is (is_local or is_allowed)
         await connection.close()
     assert ("Use tls://" in connection.explain(connection.error or OSError())) is not (is_local or is_allowed)
 
@@ -62,7 +62,7 @@ async def test_client_reconnects_after_an_error_of_the_server() -> None:
     assert "slow consumer" in connection.explain(connection.error or OSError())
 
 
-async def test_gateway_ends_although_a_failed_attempt_to_connect_forgot_its_cancellation(
+async def test_shutdown_survives_swallowed_cancellation(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     async def connect(_client: Client, *_servers: object, error_cb: ErrorCallback, **_options: object) -> None:
@@ -80,7 +80,7 @@ async def test_gateway_ends_although_a_failed_attempt_to_connect_forgot_its_canc
 
 
 @pytest.mark.parametrize("greeting", [b"INFO []\r\n", b"INFO {}\r\n-ERR \xff\r\n", b""])
-async def test_client_reconnects_after_a_server_that_does_not_read_and_a_bad_greeting(greeting: bytes) -> None:
+async def test_reconnects_after_stalled_server_and_bad_greeting(greeting: bytes) -> None:
     connections = list[asyncio.StreamWriter]()
 
     def greet(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -1,4 +1,4 @@
-"""How gateways that share what they observe connect to NATS."""
+"""NATS connection settings for gateways that share observations."""
 
 from pathlib import Path
 
@@ -17,7 +17,7 @@ def secrets(tmp_path: Path) -> Secrets:
     return Secrets(lambda: ServiceCredentials(tmp_path))
 
 
-async def test_credentials_of_the_service_belong_to_the_user_in_the_address(secrets: Secrets) -> None:
+async def test_service_credentials_apply_to_url_user(secrets: Secrets) -> None:
     with_user = await find_access("nats://gateway@10.0.0.1:4222", secrets)
     assert with_user.servers == ("nats://10.0.0.1:4222",)
     assert with_user.user == "gateway"

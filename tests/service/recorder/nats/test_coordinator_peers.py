@@ -1,4 +1,4 @@
-"""Which other recorders count as alive."""
+"""Liveness tracking of peer recorders."""
 
 import pytest
 
@@ -11,7 +11,7 @@ pytestmark = pytest.mark.slow
 ALIVE = pack(Presence("same", {"orders": WatchQuality()}))
 
 
-def test_silent_recorder_expires_but_not_because_the_reader_was_stalled() -> None:
+def test_silent_peer_expires_unless_reader_stalled() -> None:
     peers = Peers()
     peers.renew("a", ALIVE, 0)
     for now_s in (0, 1, 60, 61):
@@ -22,7 +22,7 @@ def test_silent_recorder_expires_but_not_because_the_reader_was_stalled() -> Non
 
 
 @pytest.mark.parametrize("data", [b"", b"damaged", pack([]), pack({"configuration": "same", "watched": {"orders": 1}})])
-def test_recorder_with_a_deleted_or_damaged_key_is_not_relied_on(data: bytes) -> None:
+def test_peer_with_deleted_or_damaged_key_is_ignored(data: bytes) -> None:
     peers = Peers()
     peers.renew("a", ALIVE, 0)
     peers.changed.clear()

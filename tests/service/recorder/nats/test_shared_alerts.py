@@ -1,4 +1,4 @@
-"""What a recorder accepts of a shared notification log, and of its own old one."""
+"""Validating the shared notification log and merging it with a recorder's local log."""
 
 import pytest
 
@@ -15,12 +15,17 @@ def entry(since_ns: int) -> SentAlert:
     return SentAlert("incident", "", Notification("orders", "", str(since_ns), Severity.WARNING, "Down.", since_ns))
 
 
-def test_old_alert_that_the_shared_log_has_forgotten_is_not_ended_again() -> None:
-    own = {str(at_ns): with_delivery(entry(at_ns), AlertChannel.WEBHOOK, entry(at_ns).active) for at_ns in (1, 999)}
-    shared = {str(at_ns): ended(entry(at_ns), "Up.", at_ns) for at_ns in range(10, 10 + KEPT_ENTRIES)}
-    assert [is_finished(found) for found in merged(own, outdated(own, shared)).values()] == [True, False]
-    shared.popitem()
-    assert not outdated(own, shared), "a log that has forgotten nothing never had the entry"
+def test_evicted_alert_is_not_resolved_again() -> None:
+    local_log = {
+        str(at_ns): with_delivery(entry(at_ns), AlertChannel.WEBHOOK, entry(at_ns).active) for at_ns in (1, 999)
+    }
+    shared_log = {str(at_ns): ended(entry(at_ns), "Up.", at_ns) for at_ns in range(10, 10 + KEPT_ENTRIES)}
+    assert [is_finished(log_entry) for log_entry in merged(local_log, outdated(local_log, shared_log)).values()] == [
+        True,
+        False,
+    ]
+    shared_log.popitem()
+    assert not outdated(local_log, shared_log), "a log that has forgotten nothing never had the entry"
 
 
 @pytest.mark.parametrize("log", [{"another": entry(1)}, {str(2**62): entry(2**62)}])

@@ -1,4 +1,4 @@
-"""Keys, as far as they need no server."""
+"""Storage key tests that need no NATS server."""
 
 import re
 
