@@ -1,4 +1,4 @@
-"""The endpoints of etcdctl can be pasted."""
+"""Tests for parsing etcdctl endpoints."""
 
 import pytest
 
@@ -35,8 +35,8 @@ def test_port_of_each_distribution_is_known() -> None:
 
 def test_other_ports_are_etcd_after_a_known_one_or_as_endpoints() -> None:
     assert str(parse_addresses("https://one:2379,https://one:2479")[1]) == "etcds://one:2479"
-    found = parse_addresses(etcd_endpoints("unix:one.sock, two:1,https://three:1"))
-    assert [str(address) for address in found] == ["unix://one.sock", "etcd://two:1", "etcds://three:1"]
+    addresses = parse_addresses(etcd_endpoints("unix:one.sock, two:1,https://three:1"))
+    assert [str(address) for address in addresses] == ["unix://one.sock", "etcd://two:1", "etcds://three:1"]
 
 
 @pytest.mark.parametrize("text", ["unix://", "unix:///run/", "unix://a\0b", "unix://" + "a" * 200])

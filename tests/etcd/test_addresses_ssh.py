@@ -29,7 +29,7 @@ def test_ssh_address_is_parsed_and_survives_a_round_trip(text: str, address: Add
     assert with_tls([address], Tls("ca.crt")) == (address,)
 
 
-def test_user_and_port_of_the_first_host_apply_to_those_without_a_scheme() -> None:
+def test_first_user_and_port_apply_to_schemeless_hosts() -> None:
     addresses = parse_addresses("ssh://admin@cp1:2222,cp2,root@cp3:22,ssh://cp4")
     texts = [str(address) for address in addresses]
     assert texts == ["ssh://admin@cp1:2222", "ssh://admin@cp2:2222", "ssh://root@cp3:22", "ssh://cp4"]
@@ -37,21 +37,23 @@ def test_user_and_port_of_the_first_host_apply_to_those_without_a_scheme() -> No
 
 
 def test_password_is_refused_and_not_repeated() -> None:
-    with pytest.raises(AddressError, match="not a server address") as raised:
+    with pytest.raises(AddressError, match="not a server address") as exc_info:
         parse_addresses("ssh://admin:hunter/2@cp1")
-    assert "hunter" not in str(raised.value)
+    assert "hunter" not in str(exc_info.value)
 
 
 def test_saved_entry_survives_renames(tmp_path: Path) -> None:
     ssh_keys = 'addresses = ["ssh://ada@cp1"]\njump_host = "bastion"\n'
-    saved = SavedClusters(tmp_path)
-    saved.path.write_text(f'[profiles.a]\nname = "a"\n{ssh_keys}[profiles.b]\nname = "b"\naddresses = ["gw:1"]\n')
+    saved_clusters = SavedClusters(tmp_path)
+    saved_clusters.path.write_text(
+        f'[profiles.a]\nname = "a"\n{ssh_keys}[profiles.b]\nname = "b"\naddresses = ["gw:1"]\n'
+    )
 
-    for cluster in saved.list():
-        saved.save(msgspec.structs.replace(cluster, name=f"new {cluster.name}"))
+    for cluster in saved_clusters.list():
+        saved_clusters.save(msgspec.structs.replace(cluster, name=f"new {cluster.name}"))
 
-    assert [cluster.name for cluster in saved.list()] == ["new a", "new b"]
-    assert ssh_keys in saved.path.read_text()
+    assert [cluster.name for cluster in saved_clusters.list()] == ["new a", "new b"]
+    assert ssh_keys in saved_clusters.path.read_text()
 
 
 @pytest.mark.parametrize("diagnosis", ["ssh_session_limit", "sudo_wrong_password", "node_without_bash"])

@@ -1,4 +1,4 @@
-"""A cluster whose monitor raises alerts."""
+"""Fake monitored cluster for alert tests."""
 
 import asyncio
 import random
@@ -70,6 +70,6 @@ class ClusterWithMonitor(ReducerDriver):
                 self.beat_with_contacts(but=but)
 
     @property
-    def news(self) -> list[tuple[str, bool]]:
+    def alert_updates(self) -> list[tuple[str, bool]]:
         """The members of each notification, and whether the alert was resolved."""
         return [(" ".join(alert.nodes) or alert.kind, alert.until_ns is not None) for alert in self.notified]

@@ -1,4 +1,4 @@
-"""The alerts of a monitored cluster: which ones notify the user, and when."""
+"""Tests for which alerts notify the user, and when."""
 
 import random
 from unittest.mock import patch
@@ -14,12 +14,12 @@ from tests.support.reducer_driver import NS
 NIGHTS = AlertSettings(quiet_hours="22:00-07:00")
 
 
-def test_incident_notifies_when_it_begins_and_when_it_is_resolved() -> None:
+def test_incident_notifies_on_start_and_resolution() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.run(20, but=("node3",))
-    assert cluster.news == [("node3", False)]
+    assert cluster.alert_updates == [("node3", False)]
     cluster.run(40)
-    assert cluster.news == [("node3", False), ("node3", True)]
+    assert cluster.alert_updates == [("node3", False), ("node3", True)]
     assert [alert.until_ns is not None for alert in cluster.alerting.all] == [True]
 
 
@@ -37,7 +37,7 @@ def test_each_outage_of_an_incident_notifies() -> None:
 def test_unwanted_kind_neither_notifies_nor_is_listed() -> None:
     cluster = ClusterWithMonitor(AlertSettings(clusters={"prod": frozenset({"observer_lost"})}))
     cluster.run(20, but=("node3",))
-    assert cluster.news == []
+    assert cluster.alert_updates == []
     assert not cluster.alerting.all
 
 
@@ -48,20 +48,20 @@ def test_alert_that_is_active_after_quiet_hours_notifies_then() -> None:
     cluster.run(20, but=("node2",))
     cluster.run(40)
     cluster.run(20, but=("node3",))
-    assert cluster.news == []
+    assert cluster.alert_updates == []
     assert len(cluster.alerting.all) == 2
     cluster.clock = DAY
     cluster.run(1, but=("node3",))
-    assert cluster.news == [("node3", False)]
+    assert cluster.alert_updates == [("node3", False)]
 
 
 @pytest.mark.slow
-def test_alert_that_is_resolved_in_quiet_hours_notifies_when_they_end() -> None:
+def test_alert_resolved_in_quiet_hours_notifies_later() -> None:
     cluster = ClusterWithMonitor(NIGHTS)
     cluster.run(20, but=("node3",))
     cluster.clock = NIGHT
     cluster.run(40)
-    assert cluster.news == [("node3", False)]
+    assert cluster.alert_updates == [("node3", False)]
     cluster.clock = DAY
     cluster.run(1)
     first, last = cluster.notified
@@ -78,7 +78,7 @@ def test_alert_keeps_its_duration_after_a_clock_change() -> None:
     cluster.see(tick(cluster.now_ns, ClockChange(8 * 3_600 * NS)))
     (after,) = cluster.alerting.all
     assert after.since_ns == before.since_ns + 8 * 3_600 * NS
-    assert cluster.news == [("node3", False)]
+    assert cluster.alert_updates == [("node3", False)]
 
 
 def test_alerts_continue_with_the_next_monitor() -> None:
@@ -87,7 +87,7 @@ def test_alerts_continue_with_the_next_monitor() -> None:
     cluster.monitor = Monitor(cluster.monitor.config, now_ns=lambda: cluster.now_ns, rng=random.Random(1))
     cluster.alerting.follow(cluster.monitor)
     cluster.wait(10)
-    assert cluster.news == [("node3", False)]
+    assert cluster.alert_updates == [("node3", False)]
 
 
 def test_replaced_monitor_no_longer_triggers_checks() -> None:

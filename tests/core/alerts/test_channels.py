@@ -1,4 +1,4 @@
-"""Notifications over a real HTTP server and real processes."""
+"""Tests for notification channels, using a real HTTP server and real subprocesses."""
 
 import asyncio
 import html
@@ -57,10 +57,10 @@ def test_json_has_a_text_for_chats_and_structured_fields() -> None:
         "since": "2026-12-23T21:20:00.000000000Z",
         "until": None,
     }
-    resolved = notification_record(replace(RESOLVED, environment=""))
-    assert resolved["text"] == "Resolved: prod-eu: No leader. It lasted 3 min 5 s."
-    assert resolved["status"] == "resolved"
-    assert resolved["until"] == "2026-12-23T21:23:05.000000000Z"
+    resolved_record = notification_record(replace(RESOLVED, environment=""))
+    assert resolved_record["text"] == "Resolved: prod-eu: No leader. It lasted 3 min 5 s."
+    assert resolved_record["status"] == "resolved"
+    assert resolved_record["until"] == "2026-12-23T21:23:05.000000000Z"
 
 
 @pytest.mark.parametrize(
@@ -146,7 +146,7 @@ async def test_output_after_exit_is_logged(caplog: pytest.LogCaptureFixture, mon
     assert "printed: late" in caplog.text
 
 
-async def test_command_gets_environment_variables_and_its_output_is_logged_shortened(
+async def test_command_environment_and_truncated_output(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO, "helios_desktop")
@@ -198,7 +198,7 @@ async def test_command_that_cannot_run_fails_with_the_reason(command: str, reaso
 
 
 @pytest.mark.slow
-def test_command_that_exits_before_it_gets_its_input_succeeds_with_uvloop(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_command_exiting_before_input_succeeds_on_uvloop(monkeypatch: pytest.MonkeyPatch) -> None:
     with asyncio.Runner(loop_factory=import_uvloop().new_event_loop) as runner:
         start = runner.get_loop().subprocess_exec
 

@@ -1,4 +1,4 @@
-"""A condition that lasts becomes one alert, which is resolved once."""
+"""Tests that a persistent condition raises one alert and resolves it once."""
 
 import pytest
 from hypothesis import given
@@ -26,7 +26,7 @@ class ConditionSequence:
     def __init__(self) -> None:
         self.alerts = Alerts()
         self.now_ns = START_NS
-        self.news: list[Alert] = []
+        self.alert_history: list[Alert] = []
 
     def go(
         self,
@@ -37,13 +37,13 @@ class ConditionSequence:
     ) -> list[Alert]:
         """Keep these conditions for some seconds, and return the alerts that changed."""
         conditions = tuple(Condition(kind, "", f"{kind}.", severity) for kind in kinds)
-        news: list[Alert] = []
+        updates: list[Alert] = []
         for _ in range(seconds):
             self.now_ns += NS
-            self.alerts, reported = check_alerts(self.alerts, ConditionReport(conditions, unknown), self.now_ns)
-            news += reported
-        self.news += news
-        return news
+            self.alerts, changed_alerts = check_alerts(self.alerts, ConditionReport(conditions, unknown), self.now_ns)
+            updates += changed_alerts
+        self.alert_history += updates
+        return updates
 
 
 def passed_s(alert: Alert) -> float:
@@ -56,7 +56,7 @@ def test_short_problem_of_the_monitor_is_no_alert() -> None:
     assert [alert.kind for alert in sequence.go(11, "not_recording")] == ["not_recording"]
 
 
-def test_node_that_is_back_before_its_incident_is_over_is_no_alert() -> None:
+def test_quick_node_recovery_raises_no_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
     cluster.driver.frame("node3", "error", STOPPED)
@@ -70,10 +70,10 @@ def test_node_that_is_back_before_its_incident_is_over_is_no_alert() -> None:
 
 def test_alert_gets_a_higher_severity_once_and_keeps_it() -> None:
     sequence = ConditionSequence()
-    (begun,) = sequence.go(10, "incident")
+    (first_alert,) = sequence.go(10, "incident")
     (worse,) = sequence.go(10, "incident", severity=Severity.CRITICAL)
-    assert worse.number == begun.number
-    assert begun.severity == Severity.WARNING
+    assert worse.number == first_alert.number
+    assert first_alert.severity == Severity.WARNING
     assert worse.severity == Severity.CRITICAL
     assert sequence.go(10, "incident") == []
     assert sequence.go(10, "incident", severity=Severity.CRITICAL) == []
@@ -81,10 +81,10 @@ def test_alert_gets_a_higher_severity_once_and_keeps_it() -> None:
 
 def test_resolved_alert_has_its_duration() -> None:
     sequence = ConditionSequence()
-    (begun,) = sequence.go(20, "incident")
-    assert begun.until_ns is None
+    (first_alert,) = sequence.go(20, "incident")
+    assert first_alert.until_ns is None
     (over,) = sequence.go(30)
-    assert over.number == begun.number
+    assert over.number == first_alert.number
     assert passed_s(over) == 20
     assert sequence.alerts.active == {}
     assert sequence.alerts.resolved == (over,)
@@ -96,24 +96,24 @@ def test_flapping_condition_is_one_alert() -> None:
     for _ in range(4):
         sequence.go(2)
         sequence.go(2, "incident")
-    assert len(sequence.news) == 1
+    assert len(sequence.alert_history) == 1
     (alert,) = sequence.alerts.active.values()
     assert alert.times == 5
     assert sequence.go(60) == []
     assert [item.times for item in sequence.go(1)] == [5]
 
 
-def test_recurring_alert_within_ten_minutes_continues_the_old_one() -> None:
+def test_recurrence_within_ten_minutes_continues_alert() -> None:
     sequence = ConditionSequence()
     sequence.go(11, "not_recording")
     sequence.go(60)
-    (again,) = sequence.go(11, "not_recording")
-    assert again.times == 2
-    assert again.number == 2
+    (recurrence,) = sequence.go(11, "not_recording")
+    assert recurrence.times == 2
+    assert recurrence.number == 2
     assert sequence.alerts.resolved == ()
     sequence.go(700)
-    (again,) = sequence.go(11, "not_recording")
-    assert again.times == 1
+    (recurrence,) = sequence.go(11, "not_recording")
+    assert recurrence.times == 1
     assert len(sequence.alerts.resolved) == 1
 
 
@@ -132,7 +132,7 @@ def test_alert_does_not_end_while_its_condition_is_unknown() -> None:
     sequence.go(1)
     assert sequence.go(60, unknown=frozenset({"observer_lost"})) == []
     assert sequence.go(5, "observer_lost") == []
-    assert len(sequence.news) == 1
+    assert len(sequence.alert_history) == 1
 
 
 def test_no_alert_right_after_this_machine_was_suspended() -> None:
@@ -144,13 +144,16 @@ def test_no_alert_right_after_this_machine_was_suspended() -> None:
     assert len(sequence.go(16, "observer_lost")) == 1
 
 
-def test_time_that_goes_back_holds_back_neither_an_alert_nor_an_end() -> None:
+def test_clock_rollback_delays_no_alert_or_resolution() -> None:
     sequence = ConditionSequence()
     sequence.go(20, "observer_lost")
     sequence.go(2, "not_recording")
     sequence.now_ns -= 8 * 3600 * NS
-    news = sequence.go(10, "not_recording")
-    assert {(item.kind, item.until_ns is None) for item in news} == {("observer_lost", False), ("not_recording", True)}
+    updates = sequence.go(10, "not_recording")
+    assert {(item.kind, item.until_ns is None) for item in updates} == {
+        ("observer_lost", False),
+        ("not_recording", True),
+    }
 
 
 class ClusterWithAlerts:
@@ -166,31 +169,31 @@ class ClusterWithAlerts:
         for second in range(1, seconds + 1):
             events = self.driver.wait(1)
             report = find_conditions(self.driver.state, events)
-            self.alerts, changed = check_alerts(self.alerts, report, self.driver.now_ns)
-            self.changed += changed
+            self.alerts, updates = check_alerts(self.alerts, report, self.driver.now_ns)
+            self.changed += updates
             if second % 5 == 0:
                 self.driver.beat_with_contacts(leader, term, but)
 
 
-def test_incident_is_one_alert_with_the_final_cause_and_the_duration() -> None:
+def test_incident_alert_has_final_cause_and_duration() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
     cluster.driver.frame("node1", "error", STOPPED)
     cluster.wait(1, but=("node1",))
     cluster.driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
     cluster.wait(20, "node2", 2, but=("node1",))
-    (begun,) = cluster.changed
-    assert begun.text.startswith("node1 is down; node2 took over; writes may have paused for up to ")
-    assert begun.severity == Severity.WARNING
-    assert begun.until_ns is None
+    (first_alert,) = cluster.changed
+    assert first_alert.text.startswith("node1 is down; node2 took over; writes may have paused for up to ")
+    assert first_alert.severity == Severity.WARNING
+    assert first_alert.until_ns is None
     cluster.wait(40, "node2", 2)
-    begun, over = cluster.changed
-    assert over.number == begun.number
+    first_alert, over = cluster.changed
+    assert over.number == first_alert.number
     assert over.text.startswith("node1 was ")
     assert 20 <= passed_s(over) <= 30
 
 
-def test_incident_that_says_only_that_writes_are_stopped_says_it_once() -> None:
+def test_stopped_writes_are_mentioned_once() -> None:
     health = ClusterHealth(writes=Writes.STOPPED, writes_text="Writes are stopped.")
     state = ClusterState(health=health, open_incidents=(incident_of("writes_stopped"),))
     assert [condition.text for condition in find_conditions(state).conditions] == ["Writes are stopped."]
@@ -201,10 +204,10 @@ def test_timers_that_are_always_late_still_lead_to_an_alert() -> None:
     for _check in range(6):
         sequence.now_ns += 10 * NS
         sequence.go(1, "observer_lost")
-    assert len(sequence.news) == 1
+    assert len(sequence.alert_history) == 1
 
 
-def test_alert_of_an_earlier_run_seems_over_only_if_its_members_are_back() -> None:
+def test_previous_run_alert_ends_only_after_recovery() -> None:
     cluster = ClusterWithAlerts()
     cluster.driver.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node3",))
@@ -220,7 +223,7 @@ def test_unknown_health_ends_alert_only_with_writes(writes: Writes) -> None:
     assert seems_over(("incident", "health"), [], state) is (writes is Writes.WORKING)
 
 
-def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -> None:
+def test_expiring_certificate_does_not_delay_resolution() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
     expiring = incident_of(subject="certificate", cause="certificate", nodes=("node3",), since_ns=0)
@@ -290,31 +293,31 @@ looks = st.tuples(
 @examples(40)
 @given(st.lists(looks, max_size=12))
 def test_each_alert_begins_and_ends_once(
-    reported: list[tuple[list[Condition], frozenset[AlertKind], int, int]],
+    steps: list[tuple[list[Condition], frozenset[AlertKind], int, int]],
 ) -> None:
     alerts = Alerts()
     now_ns = START_NS
-    lasting: dict[AlertKey, Alert] = {}
+    active_alerts: dict[AlertKey, Alert] = {}
     numbers: set[int] = set()
-    for found, unknown, step_s, times in reported:
+    for active_conditions, unknown, step_s, times in steps:
         for _ in range(times):
             now_ns += step_s * NS
-            alerts, news = check_alerts(alerts, ConditionReport(tuple(found), unknown), now_ns)
-            for item in news:
+            alerts, updates = check_alerts(alerts, ConditionReport(tuple(active_conditions), unknown), now_ns)
+            for item in updates:
                 if item.until_ns is None:
-                    before = lasting.get(item.key)
+                    before = active_alerts.get(item.key)
                     if before is None:
                         assert item.number not in numbers
                     else:
                         assert item.number == before.number
                         assert (item.severity > before.severity) is True
                     numbers.add(item.number)
-                    lasting[item.key] = item
+                    active_alerts[item.key] = item
                 else:
-                    begun = lasting.pop(item.key)
-                    assert begun.number == item.number
+                    active_alert = active_alerts.pop(item.key)
+                    assert active_alert.number == item.number
                     assert item.since_ns <= item.after_ns <= item.until_ns <= now_ns
-            assert {key: item.number for key, item in lasting.items()} == {
+            assert {key: item.number for key, item in active_alerts.items()} == {
                 key: item.number for key, item in alerts.active.items()
             }
             recent = [
@@ -325,7 +328,7 @@ def test_each_alert_begins_and_ends_once(
             assert len(recent) == len(set(recent))
 
 
-def test_alert_about_an_outage_that_has_ended_says_if_writes_are_stopped_again() -> None:
+def test_ended_outage_alert_mentions_new_outage() -> None:
     outage = Outage(TimeBounds(START_NS - 60 * NS, START_NS - 59 * NS), START_NS - 30 * NS, START_NS - 29 * NS)
     incident = incident_of("stopped", ["node3"], START_NS - 60 * NS, outages=(outage,))
     health = ClusterHealth(writes=Writes.STOPPED, writes_text="Writes are stopped.")

@@ -1,4 +1,4 @@
-"""A minute after the last fault the state is correct and no alert is active, whatever happened before."""
+"""Tests that the state recovers and all alerts resolve within a minute of the last fault."""
 
 import random
 from typing import Any
@@ -51,7 +51,7 @@ class FaultyCluster:
             if self.second % 5 == 0:
                 for node in self._rng.sample(sorted(self._open), len(self._open)):
                     self._send(node)
-            self.alerts, _news = check_alerts(self.alerts, find_conditions(self.driver.state), self.driver.now_ns)
+            self.alerts, _updates = check_alerts(self.alerts, find_conditions(self.driver.state), self.driver.now_ns)
 
     def repair(self) -> None:
         """Start all nodes, and connect to all gateways."""
@@ -127,14 +127,14 @@ class FaultyCluster:
         if node not in self._started:
             self.driver.frame(node, "error", STOPPED)
         elif self._is_real:
-            reported: dict[str, Any] = real_data(node, role, self.term, self.commit, THREE)
-            reported["uptime"] = f"{self.second - self._started[node]}s"
+            payload: dict[str, Any] = real_data(node, role, self.term, self.commit, THREE)
+            payload["uptime"] = f"{self.second - self._started[node]}s"
             if role != "Follower":
-                for other in reported["peers"]:
+                for other in payload["peers"]:
                     other["latency"] = (HEALTHY if other["id"] in self._started else FAILING) | self._last_contact(
                         other["id"]
                     )
-            self.driver.frame(self._name(node), "status_update", reported)
+            self.driver.frame(self._name(node), "status_update", payload)
         else:
             self.driver.status(node, role, self.term, self.commit, self.leader or "")
             if role == "Leader":
@@ -150,7 +150,7 @@ class FaultyCluster:
         return {"last_contact_unix": self.driver.now_ns // NS if node in self._started else 0}
 
 
-def calmed(cluster: FaultyCluster, waits: list[int]) -> ClusterState:
+def recovered_state(cluster: FaultyCluster, waits: list[int]) -> ClusterState:
     """Cause a fault after each of these times, then repair everything and wait for a minute."""
     for seconds in waits:
         cluster.go(seconds)
@@ -168,7 +168,7 @@ lives = st.lists(st.integers(1, 20), max_size=5)
 @given(st.integers(0, 2**32), st.booleans(), lives)
 def test_state_is_correct_a_minute_after_the_last_fault(seed: int, is_go_gateway: bool, waits: list[int]) -> None:
     cluster = FaultyCluster(seed, is_go_gateway=is_go_gateway)
-    state = calmed(cluster, waits)
+    state = recovered_state(cluster, waits)
     # That a cluster was restored from an older copy stays the most important fact for a while.
     is_lost = bool(state.data_losses)
     expected = Health.CRITICAL if is_lost else Health.HEALTHY
@@ -191,7 +191,7 @@ def test_nodes_without_a_gateway_have_no_false_changes(
     seed: int, is_go_gateway: bool, received: tuple[str, ...], waits: list[int]
 ) -> None:
     cluster = FaultyCluster(seed, is_go_gateway=is_go_gateway, received=received)
-    state = calmed(cluster, waits)
+    state = recovered_state(cluster, waits)
     assert state.data_losses or state.health.level is not Health.CRITICAL, state.health.text
     assert state.health.leader in {None, cluster.leader}
     assert not any(member.is_lost for member in state.health.members.values())

@@ -1,4 +1,4 @@
-"""Conditions that are worth an alert, and those that are unknown."""
+"""Tests for deriving alert conditions from the cluster state."""
 
 from helios_desktop.core.alerts.alert import Condition
 from helios_desktop.core.alerts.conditions import find_conditions
@@ -10,11 +10,11 @@ from helios_protocol.topics import Topic
 from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_live
 
 
-def found(driver: ReducerDriver) -> dict[str, Condition]:
+def conditions_by_kind(driver: ReducerDriver) -> dict[str, Condition]:
     return {condition.kind: condition for condition in find_conditions(driver.state).conditions}
 
 
-def test_healthy_cluster_has_no_conditions_and_an_empty_state_knows_none() -> None:
+def test_healthy_and_empty_states_have_no_conditions() -> None:
     well = find_conditions(three_live().state)
     assert well.conditions == ()
     assert well.unknown == frozenset()
@@ -32,14 +32,14 @@ def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
     driver.wait(5)
     driver.beat_with_contacts(but=("node3",))
     driver.wait(1)
-    condition = found(driver)["incident"]
+    condition = conditions_by_kind(driver)["incident"]
     assert condition.subject == "health"
     assert condition.severity == Severity.WARNING
     assert condition.text == "node3 is down. The cluster has a leader, and seems idle."
     assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
 
 
-def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
+def test_incident_condition_survives_expired_reports() -> None:
     driver = three_live()
     driver.frame("node3", "error", STOPPED)
     driver.wait(5)
@@ -48,7 +48,7 @@ def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(20)
-    assert found(driver)["incident"].text == "node3 is down. It is unknown whether writes work."
+    assert conditions_by_kind(driver)["incident"].text == "node3 is down. It is unknown whether writes work."
 
 
 def test_election_that_fails_says_once_that_writes_are_stopped() -> None:
@@ -57,7 +57,7 @@ def test_election_that_fails_says_once_that_writes_are_stopped() -> None:
         driver.wait(5)
         for node in THREE:
             driver.status(node, "Candidate", term, leader="")
-    assert found(driver)["incident"].text == "No leader, writes are stopped."
+    assert conditions_by_kind(driver)["incident"].text == "No leader, writes are stopped."
 
 
 def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
@@ -99,7 +99,7 @@ def test_missing_status_is_a_condition_unless_the_topic_is_off() -> None:
     for node in THREE:
         quiet.text(node, subscribe_frame(frozenset(Topic) - {Topic.STATUS}), Kind.SENT)
     quiet.wait(20)
-    assert found(quiet) == {}
+    assert conditions_by_kind(quiet) == {}
 
 
 def test_disconnected_gateway_is_not_a_lost_gateway() -> None:
@@ -107,14 +107,14 @@ def test_disconnected_gateway_is_not_a_lost_gateway() -> None:
     for node in THREE:
         driver.phase(node, Phase.CLOSED, Cause.ASKED)
     driver.wait(20)
-    assert found(driver) == {}
+    assert conditions_by_kind(driver) == {}
 
 
 def test_split_brain_is_a_critical_incident() -> None:
     driver = three_live()
     driver.status("node2", "Leader", 1)
     driver.wait(4)
-    condition = found(driver)["incident"]
+    condition = conditions_by_kind(driver)["incident"]
     assert condition.text.startswith("Split brain: node1 and node2 ")
     assert condition.severity is Severity.CRITICAL
 
@@ -125,7 +125,7 @@ def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
         driver.real_status(f"{node}:8443", "Leader" if node == "node1" else "Follower", node=node)
     driver.phase("node3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.phase("node3:8443", Phase.BACKOFF, Cause.REFUSED)
-    assert set(found(driver)) == {"observer_lost"}
+    assert set(conditions_by_kind(driver)) == {"observer_lost"}
     last_s = driver.now_ns // NS
     for _ in range(3):
         driver.wait(5)
@@ -136,4 +136,4 @@ def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
         driver.real_status("node1:8443", "Leader", node="node1", peers=peers)
         driver.real_status("node2:8443", node="node2")
     driver.wait(1)
-    assert set(found(driver)) == {"incident"}
+    assert set(conditions_by_kind(driver)) == {"incident"}

@@ -1,6 +1,6 @@
 """Editing a connection during a fault changes neither its incidents nor its alerts.
 
-Real sessions connect to gateways that send only the guide's messages, and alerts go to a real webhook, in virtual time.
+Real sessions connect to gateways that send only documented messages, and alerts go to a real webhook, in virtual time.
 """
 
 import asyncio
@@ -207,12 +207,12 @@ def test_webhook_gets_alert_and_resolution() -> None:
 def test_edit_matches_control(fault: tuple[str, ...], edit: str) -> None:
     control = run_with_edit(fault, "none")
 
-    edited = run_with_edit(fault, edit)
+    edited_run = run_with_edit(fault, edit)
 
-    assert edited.notifications == control.notifications
+    assert edited_run.notifications == control.notifications
     if edit != "all addresses":
-        assert edited.incidents == control.incidents
-        (monitor,) = edited.monitors
+        assert edited_run.incidents == control.incidents
+        (monitor,) = edited_run.monitors
         assert all(span.until_ns and span.until_ns - span.since_ns < 10 * NS for span in monitor.state.blind_spans)
 
 

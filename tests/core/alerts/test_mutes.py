@@ -1,4 +1,4 @@
-"""A mute belongs to one cluster, and lasts until its end, also across restarts."""
+"""Tests for per-cluster mutes, their expiry and their persistence."""
 
 import json
 from dataclasses import dataclass

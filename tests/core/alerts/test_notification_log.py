@@ -1,4 +1,4 @@
-"""Logs of several gateways can be merged in any order, and stay small."""
+"""Tests for merging and pruning notification logs."""
 
 import pytest
 from hypothesis import given
@@ -35,8 +35,8 @@ def logs(draw: st.DrawFn) -> NotificationLog:
     for step in draw(st.lists(st.sampled_from(["continue", "deliver", "vote", "over", "end"]), max_size=6)):
         channel = draw(st.sampled_from(AlertChannel))
         at_ns = draw(st.integers(0, 2)) * REPEAT_NS
-        if step == "deliver" and (due := entry.due(channel)) is not None:
-            entry = with_delivery(entry, channel, due)
+        if step == "deliver" and (notification := entry.due(channel)) is not None:
+            entry = with_delivery(entry, channel, notification)
         elif step == "continue" and entry.resolved is None:
             entry = continued(
                 with_channels(entry, [channel]), replace(BLIND, severity=draw(st.sampled_from(Severity))), at_ns
@@ -58,15 +58,15 @@ def test_order_of_merges_does_not_matter(one: NotificationLog, two: Notification
     assert merged(merged(one, two), three) == merged(one, merged(two, three))
 
 
-def test_alert_is_sent_again_when_it_names_trouble_for_the_first_time() -> None:
+def test_alert_resent_when_it_names_new_problem() -> None:
     vague = replace(BLIND, kind="incident", text="No leader.")
     entry = with_channels(opened({}, vague, "prod", ""), [WEBHOOK])
     texts = []
     for nodes in ((), (), ("n1",), ("n1", "n3"), ("n3",), ("n1", "n3")):
         entry = continued(entry, replace(vague, text=" ".join(nodes)), 0, frozenset(nodes))
-        if (due := entry.due(WEBHOOK)) is not None:
-            entry = with_delivery(entry, WEBHOOK, due)
-            texts.append((due.repeat, due.text))
+        if (notification := entry.due(WEBHOOK)) is not None:
+            entry = with_delivery(entry, WEBHOOK, notification)
+            texts.append((notification.repeat, notification.text))
     assert texts == [(0, "No leader."), (1, "n1"), (2, "n1 n3")]
 
 
@@ -75,8 +75,8 @@ def resolved_alerts(count: int, *, is_delivered: bool) -> NotificationLog:
     for number in range(count):
         alert = replace(BLIND, subject=str(number))
         entry = ended(with_channels(opened(log, alert, "prod", ""), [WEBHOOK]), "Over.", number)
-        while is_delivered and (due := entry.due(WEBHOOK)) is not None:
-            entry = with_delivery(entry, WEBHOOK, due)
+        while is_delivered and (notification := entry.due(WEBHOOK)) is not None:
+            entry = with_delivery(entry, WEBHOOK, notification)
         log[entry.active.id] = entry
     return log
 

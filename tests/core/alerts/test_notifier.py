@@ -1,4 +1,4 @@
-"""Each alert and its end arrive at least once: over a real HTTP server, and across restarts and take-overs."""
+"""Tests for at-least-once delivery of alerts and resolutions across restarts and failovers."""
 
 import errno
 import json
@@ -86,7 +86,7 @@ async def test_retry_after_is_respected(chat: Chat) -> None:
     assert first_s < 40 <= second_s < 60
 
 
-async def test_notification_that_is_always_rejected_keeps_back_no_other(chat: Chat) -> None:
+async def test_rejected_notification_does_not_block_others(chat: Chat) -> None:
     chat.rejected = "node3 is"
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.run(20, but=("node3",))
@@ -108,13 +108,16 @@ async def test_oldest_alert_goes_first_after_recovery(chat: Chat) -> None:
 
 
 async def test_broken_webhook_does_not_delay_the_command(tmp_path: Path) -> None:
-    got = tmp_path / "got"
-    command = python("import sys; open(sys.argv[1], 'a').write(sys.stdin.read() + '\\n')", got)
+    output_path = tmp_path / "got"
+    command = python("import sys; open(sys.argv[1], 'a').write(sys.stdin.read() + '\\n')", output_path)
     async with running(AlertSettings(webhook="http://127.0.0.1:1/", command=command)) as cluster:
         cluster.run(20, but=("node3",))
         cluster.run(40)
         await until(lambda: not cluster.notifier.due_count(AlertChannel.COMMAND))
-    assert statuses([json.loads(line) for line in got.read_text("utf-8").splitlines()]) == ["active", "resolved"]
+    assert statuses([json.loads(line) for line in output_path.read_text("utf-8").splitlines()]) == [
+        "active",
+        "resolved",
+    ]
 
 
 @pytest.mark.parametrize("is_disk_full", [False, True])
@@ -137,10 +140,10 @@ async def test_end_is_sent_after_a_restart(
         cluster.run(10)
         assert await delivered(cluster, chat) == []
         cluster.run(10)
-        (resolved,) = await delivered(cluster, chat)
-    assert resolved["status"] == "resolved"
-    assert resolved["id"] == active["id"]
-    assert "Its end was not observed" in resolved["text"]
+        (resolution,) = await delivered(cluster, chat)
+    assert resolution["status"] == "resolved"
+    assert resolution["id"] == active["id"]
+    assert "Its end was not observed" in resolution["text"]
     assert KEY not in path.read_text("utf-8")
 
 
@@ -154,12 +157,12 @@ async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_pat
         cluster.run(60, but=("node3",))
         assert await delivered(cluster, chat) == []
         cluster.run(40)
-        (resolved,) = await delivered(cluster, chat)
-    assert resolved["id"] == active["id"]
-    assert resolved["summary"].startswith("node3 was down")
+        (resolution,) = await delivered(cluster, chat)
+    assert resolution["id"] == active["id"]
+    assert resolution["summary"].startswith("node3 was down")
 
 
-async def test_alert_of_an_earlier_run_does_not_end_while_nothing_is_known(chat: Chat, tmp_path: Path) -> None:
+async def test_previous_run_alert_stays_open_without_data(chat: Chat, tmp_path: Path) -> None:
     settings = AlertSettings(webhook=chat.url)
     path = tmp_path / "prod.json"
     async with running(settings, path) as cluster:
@@ -173,7 +176,7 @@ async def test_alert_of_an_earlier_run_does_not_end_while_nothing_is_known(chat:
         assert "resolved" not in statuses(await delivered(cluster, chat))
 
 
-async def test_what_was_due_is_sent_after_a_restart(chat: Chat, tmp_path: Path) -> None:
+async def test_pending_notifications_sent_after_restart(chat: Chat, tmp_path: Path) -> None:
     path = tmp_path / "prod.json"
     async with running(AlertSettings(webhook="http://127.0.0.1:1/"), path) as cluster:
         cluster.run(20, but=("node3",))
@@ -240,22 +243,20 @@ async def test_gateway_that_takes_over_sends_only_what_is_missing(chat: Chat, *,
 
 
 @pytest.mark.parametrize("webhook", ["", "http://127.0.0.1:1/"], ids=["not set", "unreachable"])
-async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat: Chat, webhook: str) -> None:
+async def test_other_gateway_sends_undelivered_notifications(chat: Chat, webhook: str) -> None:
     async with running(AlertSettings(webhook=webhook)) as first, running(AlertSettings(webhook=chat.url)) as second:
         second.is_sending = False
         bodies = []
-        for stopped, expected in ((("node3",), []), *[((), ["active"])] * 3, ((), ["active", "resolved"])):
+        for stopped_nodes, expected in ((("node3",), []), *[((), ["active"])] * 3, ((), ["active", "resolved"])):
             for item, other in ((second, first), (first, second)) * 4:
-                item.run(5, but=stopped)
+                item.run(5, but=stopped_nodes)
                 other.notifier.merge(item.notifier.shared_log)
             bodies += await delivered(second, chat)
             assert statuses(bodies) == expected
     assert len({body["id"] for body in bodies}) == 1
 
 
-async def test_each_of_several_gateways_reports_that_its_recording_failed(
-    chat: Chat, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_each_gateway_reports_own_recording_failure(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Monitor, "recording", RecordingStatus(problem="disk full"))
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.is_sending = False
@@ -265,9 +266,7 @@ async def test_each_of_several_gateways_reports_that_its_recording_failed(
         assert [entry.kind for entry in cluster.notifier.shared_log.values()] == ["incident"]
 
 
-async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
-    chat: Chat, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_no_data_alert_repeats_but_incident_does_not(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(notification_log, "REPEAT_NS", 100 * NS)
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         bodies = []
@@ -285,13 +284,13 @@ async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
     assert bodies[-1]["text"].startswith("Critical (update): Test: No data from any")
 
 
-async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Chat) -> None:
+async def test_quiet_hours_defer_only_relevant_alerts(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url, quiet_hours="22:00-07:00")) as cluster:
         cluster.run(20, but=("node1",))
         await delivered(cluster, chat)
         cluster.clock = NIGHT
-        for stopped in ((), ("node2",), (), ("node3",)):
-            cluster.run(90, but=stopped)
+        for stopped_nodes in ((), ("node2",), (), ("node3",)):
+            cluster.run(90, but=stopped_nodes)
         assert await delivered(cluster, chat) == []
         cluster.clock = DAY
         cluster.run(1, but=("node3",))
@@ -299,25 +298,25 @@ async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Ch
     assert [(body["summary"][:5], body["status"]) for body in bodies] == [("node1", "resolved"), ("node3", "active")]
 
 
-async def test_mute_lets_only_ends_through_and_the_rest_waits_for_quiet_hours(chat: Chat) -> None:
+async def test_mute_passes_resolutions_and_honours_quiet_hours(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url, quiet_hours="22:00-07:00")) as cluster:
         cluster.run(20, but=("node1",))
         await delivered(cluster, chat)
         cluster.is_muted = True
-        for stopped in (("node1", "node2"), (), ("node2",), (), ("node3",)):
-            cluster.run(90, but=stopped)
+        for stopped_nodes in (("node1", "node2"), (), ("node2",), (), ("node3",)):
+            cluster.run(90, but=stopped_nodes)
         assert statuses(await delivered(cluster, chat)) == ["resolved"]
 
         cluster.is_muted = False
         cluster.clock = NIGHT
         cluster.run(1, but=("node3",))
         assert await delivered(cluster, chat) == []
-        assert [is_end for _nodes, is_end in cluster.news] == [False, True]
+        assert [is_end for _nodes, is_end in cluster.alert_updates] == [False, True]
 
         cluster.clock = DAY
         cluster.run(1, but=("node3",))
         assert statuses(await delivered(cluster, chat)) == ["active"]
-        assert cluster.news[2:] == [("node3", False)]
+        assert cluster.alert_updates[2:] == [("node3", False)]
 
 
 async def test_mute_does_not_repeat_delivered_end(chat: Chat) -> None:
@@ -331,7 +330,7 @@ async def test_mute_does_not_repeat_delivered_end(chat: Chat) -> None:
         assert cluster.notifier.due_count(AlertChannel.WEBHOOK) == 0
 
 
-async def test_alert_that_got_worse_during_a_mute_is_sent_again_at_its_end(chat: Chat) -> None:
+async def test_alert_escalated_during_mute_is_resent(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.run(20, but=("node3",))
         await delivered(cluster, chat)
@@ -353,7 +352,7 @@ def repair_outage_during_mute(cluster: ClusterWithMonitor) -> None:
 
 
 @pytest.mark.parametrize(("down_before", "expected"), [((), []), (("node3",), ["active", "resolved"])])
-async def test_outage_that_was_repaired_just_before_the_end_of_a_mute_is_not_sent(
+async def test_outage_resolved_just_before_unmute_is_not_sent(
     chat: Chat, down_before: tuple[str, ...], expected: list[str]
 ) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
@@ -366,7 +365,7 @@ async def test_outage_that_was_repaired_just_before_the_end_of_a_mute_is_not_sen
     assert len(cluster.notified) == len(expected)
 
 
-async def test_trouble_that_returns_after_a_mute_is_sent_as_it_is_then(chat: Chat) -> None:
+async def test_recurrence_after_mute_sends_current_state(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         repair_outage_during_mute(cluster)
         cluster.run(20, but=("node3",))
@@ -374,7 +373,7 @@ async def test_trouble_that_returns_after_a_mute_is_sent_as_it_is_then(chat: Cha
     assert cluster.notified[0].text.startswith("node3 is down")
 
 
-async def test_earlier_alert_does_not_hide_one_that_is_ending_at_a_take_over(chat: Chat) -> None:
+async def test_old_alert_does_not_hide_one_ending_at_failover(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.wait(60)
         cluster.run(30)
@@ -388,7 +387,7 @@ async def test_earlier_alert_does_not_hide_one_that_is_ending_at_a_take_over(cha
         assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
 
 
-async def test_earlier_end_does_not_resolve_the_alert_of_a_gateway_whose_clock_is_behind(chat: Chat) -> None:
+async def test_old_resolution_ignored_despite_clock_skew(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as behind, running(AlertSettings(webhook=chat.url)) as ahead:
         behind.run(20, but=("node3",))
         await delivered(behind, chat)
@@ -403,7 +402,7 @@ async def test_earlier_end_does_not_resolve_the_alert_of_a_gateway_whose_clock_i
 
 
 @pytest.mark.parametrize("hours", [5, -5])
-async def test_setting_the_clock_changes_neither_reminders_nor_the_duration(chat: Chat, hours: int) -> None:
+async def test_clock_change_keeps_reminders_and_duration(chat: Chat, hours: int) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.wait(60)
         before = await delivered(cluster, chat)
@@ -419,7 +418,7 @@ async def test_setting_the_clock_changes_neither_reminders_nor_the_duration(chat
         assert 30 < (datetime.fromisoformat(body["until"]) - datetime.fromisoformat(body["since"])).total_seconds() < 99
 
 
-async def test_member_that_is_back_is_no_new_alert_if_another_gateway_sent_the_end_first(chat: Chat) -> None:
+async def test_no_new_alert_if_peer_sent_resolution_first(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.run(20, but=("node3",))
         cluster.run(5)

@@ -1,4 +1,4 @@
-"""Recorders that watch independently, and merge their logs late, send each alert and its end once."""
+"""Tests that independent recorders send each alert and resolution once despite delayed log merges."""
 
 import random
 import socket
@@ -53,8 +53,8 @@ def view(*troubles: str, text: str = "Trouble.", occurrence: int = 1) -> View:
 
 
 def blind(*troubles: str) -> View:
-    lost = Condition("observer_lost", "", "No data.", Severity.CRITICAL)
-    return View(ClusterState(), ConditionReport((lost, *view(*troubles).found.conditions)))
+    condition = Condition("observer_lost", "", "No data.", Severity.CRITICAL)
+    return View(ClusterState(), ConditionReport((condition, *view(*troubles).found.conditions)))
 
 
 class Watchers:
@@ -87,21 +87,21 @@ class Watchers:
         """Let each recorder check its view, unless that is None. Return the statuses of all that was sent so far."""
         for _second in range(seconds):
             self._second += 1
-            arrived = self._logs.popleft()
-            for number, seen in enumerate(views):
-                if seen is not None:
-                    self._check(number, seen, arrived)
+            received_logs = self._logs.popleft()
+            for number, recorder_view in enumerate(views):
+                if recorder_view is not None:
+                    self._check(number, recorder_view, received_logs)
             self._logs.append([notifier.shared_log for notifier in self._notifiers])
-        return ["resolved" if sent.until_ns else "active" for sent in self.sent]
+        return ["resolved" if notification.until_ns else "active" for notification in self.sent]
 
     def _check(self, number: int, seen: View, arrived: list[NotificationLog]) -> None:
         notifier = self._notifiers[number]
         now_ns = (self._second + self._skews_s[number]) * NS
         for log in arrived:
             notifier.merge(log)
-        self._alerts[number], changed = check_alerts(self._alerts[number], seen.found, now_ns)
+        self._alerts[number], changed_alerts = check_alerts(self._alerts[number], seen.found, now_ns)
         source = cast("ClusterSource", SimpleNamespace(state=seen.state, config=healthy().config))
-        notifier.update(source, self._alerts[number], changed)
+        notifier.update(source, self._alerts[number], changed_alerts)
         for key, notification in notifier._due(WEBHOOK).items():
             self.sent.append(notification)
             notifier.merge({key: with_delivery(notifier.shared_log[key], WEBHOOK, notification)})
@@ -134,8 +134,8 @@ def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderl
             views = (view("a", text=str(n)) if second in periods.get(n, ()) else view() for n in range(count))
             statuses = watchers.run(1, *views)
             assert second != end or set(statuses) == {"active"}
-        ids = {sent.id for sent in watchers.sent}
-        assert ids == {sent.id for sent in watchers.sent if sent.until_ns}
+        ids = {notification.id for notification in watchers.sent}
+        assert ids == {notification.id for notification in watchers.sent if notification.until_ns}
         assert statuses == ONCE if is_once else statuses.count("active") <= 2
         watchers.sent.clear()
 
@@ -155,50 +155,53 @@ def test_short_fault_is_sent_although_the_lease_holder_hangs() -> None:
     assert watchers.run(90, None, view()) == ONCE
 
 
-def test_trouble_that_outlasts_its_end_is_one_further_alert() -> None:
+def test_fault_outlasting_resolution_alerts_once_more() -> None:
     watchers = Watchers()
     watchers.run(30, view("a"), view("a"))
     assert watchers.run(300, view(), view("a")) == [*ONCE, "active"]
     assert watchers.run(60, view(), view()) == ONCE * 2
 
 
-def test_other_cause_at_the_standby_is_one_update_if_it_lasts() -> None:
+def test_persistent_standby_cause_sends_one_update() -> None:
     watchers = Watchers()
     assert watchers.run(15, view("a"), view("b")) == ["active"]
     watchers.run(200, view("a"), view("b"))
-    assert [sent.repeat for sent in watchers.sent] == [0, 1]
+    assert [notification.repeat for notification in watchers.sent] == [0, 1]
 
 
-def test_blind_standby_names_itself_until_the_holder_is_blind_too() -> None:
+def test_no_data_alert_names_standby_until_both_lose_data() -> None:
     watchers = Watchers((0, 3))
     watchers.run(200, view(), blind())
     watchers.run(30, blind(), blind())
-    own, both = watchers.sent
-    assert own.text.startswith(f"The recorder on {socket.gethostname()} gets no data")
-    assert own.severity == Severity.WARNING
+    standby_alert, both = watchers.sent
+    assert standby_alert.text.startswith(f"The recorder on {socket.gethostname()} gets no data")
+    assert standby_alert.severity == Severity.WARNING
     assert both.severity == Severity.CRITICAL
     assert both.text == "No data."
 
 
 @pytest.mark.parametrize("seconds", [25, 60])
-def test_standby_that_gets_data_and_the_lease_back_does_not_blame_the_cluster(seconds: int) -> None:
+def test_recovered_standby_does_not_blame_cluster(seconds: int) -> None:
     watchers = Watchers((0, 3))
     watchers.run(seconds, view(), blind())
     watchers.holder = 1
     assert watchers.run(30, view(), view()) == ONCE
-    assert {sent.severity for sent in watchers.sent} == {Severity.WARNING}
+    assert {notification.severity for notification in watchers.sent} == {Severity.WARNING}
 
 
-def test_standby_does_not_blame_its_connection_during_an_incident() -> None:
+def test_standby_connection_not_blamed_during_incident() -> None:
     assert Watchers().run(90, view("a"), blind()) == ["active"]
 
 
-def test_blind_recorder_neither_keeps_an_incident_open_nor_repeats_it() -> None:
+def test_recorder_without_data_does_not_affect_incident() -> None:
     watchers = Watchers()
     watchers.run(30, view("a"), None)
     watchers.holder = 1
     watchers.run(200, blind("a"), view())
-    assert [bool(sent.until_ns) for sent in watchers.sent if "incident" in sent.id] == [False, True]
+    assert [bool(notification.until_ns) for notification in watchers.sent if "incident" in notification.id] == [
+        False,
+        True,
+    ]
 
 
 def recovering() -> View:
@@ -207,7 +210,11 @@ def recovering() -> View:
 
 
 def updates(watchers: Watchers) -> list[int]:
-    return [sent.repeat for sent in watchers.sent if "incident" in sent.id and not sent.until_ns]
+    return [
+        notification.repeat
+        for notification in watchers.sent
+        if "incident" in notification.id and not notification.until_ns
+    ]
 
 
 NO_DATA = View(ClusterState(), ConditionReport(unknown=frozenset({"incident"})))
@@ -227,16 +234,19 @@ def test_next_outage_is_sent_at_once_by_a_recorder_that_joined(
     watchers.run(5, view("outage") if has_predecessor else None, joined)
     has_seen = joined == view("outage")
     watchers.run(calm_s, recovering() if has_predecessor else None, recovering() if has_seen else view())
-    again = view("outage", occurrence=3) if has_predecessor else None, view("outage", occurrence=3 if has_seen else 1)
-    watchers.run(1, *again)
+    next_views = (
+        view("outage", occurrence=3) if has_predecessor else None,
+        view("outage", occurrence=3 if has_seen else 1),
+    )
+    watchers.run(1, *next_views)
     assert updates(watchers) == [0, 1]
-    watchers.run(5, *again)
+    watchers.run(5, *next_views)
     watchers.holder = 0 if has_predecessor else 1
-    watchers.run(100, *again)
+    watchers.run(100, *next_views)
     assert updates(watchers) == [0, 1]
 
 
-def test_member_that_fails_again_beside_one_that_stays_lost_is_sent_by_a_recorder_that_joined() -> None:
+def test_new_recorder_sends_repeat_failure_of_second_member() -> None:
     watchers = Watchers()
     watchers.run(30, view("lost n1", "lost n2"), None)
     watchers.holder = 1
@@ -246,7 +256,7 @@ def test_member_that_fails_again_beside_one_that_stays_lost_is_sent_by_a_recorde
     assert updates(watchers) == [0, 1]
 
 
-def test_outage_that_begins_during_a_restart_is_sent_if_the_end_of_the_last_one_was_seen() -> None:
+def test_outage_during_restart_sent_if_previous_one_ended() -> None:
     watchers = Watchers((0,))
     watchers.run(5, view("outage"))
     watchers.run(5, recovering())
@@ -257,7 +267,7 @@ def test_outage_that_begins_during_a_restart_is_sent_if_the_end_of_the_last_one_
         assert updates(watchers) == [0, 1]
 
 
-def test_standby_sends_the_next_outage_if_the_lease_holder_is_cut_off() -> None:
+def test_standby_sends_outage_if_holder_is_cut_off() -> None:
     watchers = Watchers()
     watchers.run(30, view("outage"), view("outage"))
     watchers.run(10, NO_DATA, recovering())
@@ -265,7 +275,7 @@ def test_standby_sends_the_next_outage_if_the_lease_holder_is_cut_off() -> None:
     assert updates(watchers) == [0, 1]
 
 
-def test_next_loss_of_all_data_is_sent_by_a_recorder_that_has_restarted_in_between() -> None:
+def test_restarted_recorder_sends_next_no_data_alert() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.wait(60)
     silence = View(cluster.state, find_conditions(cluster.state))
@@ -277,12 +287,12 @@ def test_next_loss_of_all_data_is_sent_by_a_recorder_that_has_restarted_in_betwe
 
 
 def test_log_of_version_0_3_0_is_continued() -> None:
-    stored = """{"incident": {"kind": "incident", "subject": "health", "votes": 0, "end_number": 0, "resolved": null,
+    old_log = """{"incident": {"kind": "incident", "subject": "health", "votes": 0, "end_number": 0, "resolved": null,
         "delivered": {"webhook": [false, %d, 1]},
         "active": {"cluster": "Test", "environment": "", "id": "incident", "severity": %d, "text": "Down.", "repeat": 1,
                    "since_ns": 1, "nodes": [], "troubles": ["outage 1", "outage 2 again"]}}}"""
     watchers = Watchers((0,))
-    watchers.load(msgspec.json.decode(stored % (Severity.WARNING, Severity.WARNING), type=NotificationLog))
+    watchers.load(msgspec.json.decode(old_log % (Severity.WARNING, Severity.WARNING), type=NotificationLog))
     assert watchers.run(30, view("outage")) == []
     watchers.run(5, recovering())
     watchers.run(1, view("outage", occurrence=3))
@@ -303,31 +313,31 @@ def sent_by(first: Sequence[View | None], second: Sequence[View | None], move: i
     for check, views in enumerate(zip(first, second, strict=True)):
         watchers.holder = int(check >= move)
         watchers.run(1, *views)
-    return [(bool(sent.until_ns), sent.repeat) for sent in watchers.sent]
+    return [(bool(notification.until_ns), notification.repeat) for notification in watchers.sent]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["power-off-leader", "power-off-two", "crash-loop", "one-way-cut", "quota-exceeded"])
-def test_pair_sends_what_one_recorder_sends_about_a_real_fault(name: str) -> None:
+def test_pair_matches_single_recorder_on_real_fault(name: str) -> None:
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")
     views = list(views_of(run.product))
     early = [*views, *[views[-1]] * 60]
     never = len(early)
-    alone = sent_by(early, [None] * never, never)
-    assert alone
+    single_recorder_alerts = sent_by(early, [None] * never, never)
+    assert single_recorder_alerts
     for offset in (1, 4, 12):
-        late = [*[None] * offset, *early[:-offset]]
-        assert sent_by(early, late, never) == sent_by(late, early, never) == alone
-        assert sent_by(early, late, len(views) // 2) == alone
+        delayed_views = [*[None] * offset, *early[:-offset]]
+        assert sent_by(early, delayed_views, never) == sent_by(delayed_views, early, never) == single_recorder_alerts
+        assert sent_by(early, delayed_views, len(views) // 2) == single_recorder_alerts
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["power-off-leader", "power-off-two", "one-way-cut", "quota-exceeded"])
-def test_successor_that_starts_during_a_real_fault_neither_ends_nor_repeats_its_alert(name: str) -> None:
+def test_successor_neither_resolves_nor_repeats_alert(name: str) -> None:
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")
     views = list(views_of(run.product))
     successor = list(views_of(run.late))
-    start = sum(seen.state.now_ns < successor[0].state.now_ns for seen in views)
+    start = sum(recorder_view.state.now_ns < successor[0].state.now_ns for recorder_view in views)
     first = views[: start + len(successor)]
     second = [*[None] * start, *successor][: len(first)]
     assert sent_by(first, second, start) == sent_by(first, [None] * len(first), len(first)) != []

@@ -1,4 +1,4 @@
-"""The captured messages of a real gateway, as observations."""
+"""Load messages captured from a real gateway as observations."""
 
 import json
 from collections.abc import Iterator

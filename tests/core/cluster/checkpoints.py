@@ -1,4 +1,4 @@
-"""Checkpoints as another program could send them."""
+"""Helpers for building and relaying untrusted checkpoints."""
 
 import random
 from typing import Any

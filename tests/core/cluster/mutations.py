@@ -1,4 +1,4 @@
-"""Real checkpoints of etcd and of a Helios gateway, each with one part changed. Most still have the right types."""
+"""Generate single mutations of real etcd and Helios checkpoints. Most remain correctly typed."""
 
 import json
 import lzma
@@ -39,24 +39,24 @@ def real(source: str) -> tuple[list[Observation], ClusterState, list[Observation
 
 def mutated(state: ClusterState, every: int = 1, *, numbers: bool = True) -> Iterator[tuple[str, bytes]]:
     """Yield what was changed, and the checkpoint. Of several observers or items, only the last one is changed."""
-    decoded = json.loads(zlib.decompress(store(state)))
-    for path in islice(_changed(decoded, list(decoded), "", numbers=numbers), 0, None, every):
-        yield path, zlib.compress(msgspec.json.encode(decoded), 1)
+    document = json.loads(zlib.decompress(store(state)))
+    for path in islice(_changed(document, list(document), "", numbers=numbers), 0, None, every):
+        yield path, zlib.compress(msgspec.json.encode(document), 1)
 
 
 def _changed(parent: Any, keys: list[Any], path: str, *, numbers: bool) -> Iterator[str]:
     """Change the values of these keys in place, one after the other, and undo each change afterwards."""
     for key in keys:
         value = parent[key]
-        here = f"{path}/{key}"
+        child_path = f"{path}/{key}"
         for other in _others(value, numbers=numbers):
             parent[key] = other
-            yield f"{here} = {other!s:.40}"
+            yield f"{child_path} = {other!s:.40}"
         parent[key] = value
         if isinstance(value, dict | list):
             inner = list(value) if isinstance(value, dict) else list(range(len(value)))
             is_one_enough = isinstance(value, list) or key in {"observers", "nodes", "members", "topics", "metrics"}
-            yield from _changed(value, inner[-1:] if is_one_enough else inner, here, numbers=numbers)
+            yield from _changed(value, inner[-1:] if is_one_enough else inner, child_path, numbers=numbers)
 
 
 def _others(value: object, *, numbers: bool) -> list[object]:

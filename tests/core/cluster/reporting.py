@@ -1,4 +1,4 @@
-"""A cluster with a client that writes, whose gateways report regularly."""
+"""Helpers that simulate regular gateway reports from a cluster under write load."""
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import ClusterHealth
@@ -23,8 +23,8 @@ def report(
         commit += 5 * is_writing
         driver.beat(leader, term, commit, but=tuple(node for node in THREE if node not in reporting))
         if leader in reporting:
-            seen = {node: since_s if node in lost else driver.now_ns // NS for node in THREE if node != leader}
-            contacts = [peer(node) | {"last_contact_unix": last_s} for node, last_s in seen.items()]
+            last_contacts = {node: since_s if node in lost else driver.now_ns // NS for node in THREE if node != leader}
+            contacts = [peer(node) | {"last_contact_unix": last_s} for node, last_s in last_contacts.items()]
             driver.frame(leader, "latency", latency(*contacts))
         driver.wait(1)
     return driver.state.health

@@ -1,4 +1,4 @@
-"""Hypothesis strategies for arbitrary observations, and a function that folds them."""
+"""Hypothesis strategies for arbitrary observations, and a helper that applies them."""
 
 import json
 
@@ -99,25 +99,25 @@ sources = st.sampled_from(
 def recordings(draw: st.DrawFn) -> list[Observation]:
     """Generate valid and invalid observations of a few gateways."""
     now_ns = draw(st.integers(0, 2**62))
-    seen: list[Observation] = []
+    observations: list[Observation] = []
     for _ in range(draw(st.integers(1, 25))):
         now_ns += draw(st.integers(0, 20 * NS))
         observer = draw(names)
         epoch = draw(st.integers(0, 2))
         match draw(st.sampled_from(Kind)):
             case Kind.TICK:
-                seen.append(tick(now_ns))
+                observations.append(tick(now_ns))
             case Kind.CONNECTION if draw(st.booleans()):
-                seen.append(connection_observation(observer, epoch, now_ns, draw(changes)))
+                observations.append(connection_observation(observer, epoch, now_ns, draw(changes)))
             case Kind.SENT if draw(st.booleans()):
-                wanted = frozenset(draw(st.sets(st.sampled_from(Topic))))
-                seen.append(Observation(observer, epoch, now_ns, Kind.SENT, subscribe_frame(wanted)))
+                topics = frozenset(draw(st.sets(st.sampled_from(Topic))))
+                observations.append(Observation(observer, epoch, now_ns, Kind.SENT, subscribe_frame(topics)))
             case Kind.REST:
                 text = json.dumps(draw(st.one_of(bodies, json_values)))
-                seen.append(Observation(observer, epoch, now_ns, Kind.REST, text, draw(sources)))
+                observations.append(Observation(observer, epoch, now_ns, Kind.REST, text, draw(sources)))
             case kind:
-                seen.append(Observation(observer, epoch, now_ns, kind, draw(messages)))
-    return seen
+                observations.append(Observation(observer, epoch, now_ns, kind, draw(messages)))
+    return observations
 
 
 def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
@@ -126,9 +126,9 @@ def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
     events: list[Event] = []
     for observation in recording:
         before = state
-        state, more = apply_observation(before, observation)
+        state, new_events = apply_observation(before, observation)
         add_samples(book, before, state, observation)
-        events += more
+        events += new_events
         if observation.kind is Kind.FRAME:
-            assert [event for event in more if not event.is_derived] == [more[0]]
+            assert [event for event in new_events if not event.is_derived] == [new_events[0]]
     return state, events

@@ -1,4 +1,4 @@
-"""A state and its series are restored from a checkpoint, and continue as they would have done."""
+"""Tests for restoring state and series from checkpoints."""
 
 import json
 import lzma
@@ -34,21 +34,21 @@ from tests.support.files import FIXTURES
 from tests.support.reducer_driver import three_live
 
 
-def reported(events: tuple[Event, ...]) -> list[Event]:
+def comparable_events(events: tuple[Event, ...]) -> list[Event]:
     return [replace(event, completes=None) for event in events]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
-    state = again = ClusterState(now_ns=BEGIN_NS)
+    state = restored_state = ClusterState(now_ns=BEGIN_NS)
     for number, observation in enumerate(seen(capture)):
         state, events = apply_observation(state, observation)
-        again, events_again = apply_observation(again, observation)
-        assert reported(events_again) == reported(events)
+        restored_state, events_again = apply_observation(restored_state, observation)
+        assert comparable_events(events_again) == comparable_events(events)
         if number % 3 == 0:
-            again = restore(store(again))
-            assert without_completed(again) == without_completed(state)
+            restored_state = restore(store(restored_state))
+            assert without_completed(restored_state) == without_completed(state)
 
 
 @pytest.mark.slow
@@ -57,23 +57,23 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
     state = ClusterState(now_ns=BEGIN_NS)
     book = SeriesStore()
     parts = []
-    kept = versions(book)
+    stored_versions = versions(book)
     for number, observation in enumerate(seen(capture)):
         before = state
         state, _ = apply_observation(before, observation)
         add_samples(book, before, state, observation)
         if number % 4 == 0:
-            parts.append(new_samples(book, kept))
-            kept = versions(book)
-    parts.append(new_samples(book, kept))
-    again = restore_series(parts)
-    assert list(again.keys()) == list(book.keys())
+            parts.append(new_samples(book, stored_versions))
+            stored_versions = versions(book)
+    parts.append(new_samples(book, stored_versions))
+    restored_store = restore_series(parts)
+    assert list(restored_store.keys()) == list(book.keys())
     for key, series in book.items():
-        restored = again.get(key)
-        assert restored is not None
-        assert restored.times_s.tolist() == series.times_s.tolist()
-        assert restored.values.tolist() == series.values.tolist()
-        assert restored.breaks_s.tolist() == series.breaks_s.tolist()
+        restored_series = restored_store.get(key)
+        assert restored_series is not None
+        assert restored_series.times_s.tolist() == series.times_s.tolist()
+        assert restored_series.values.tolist() == series.values.tolist()
+        assert restored_series.breaks_s.tolist() == series.breaks_s.tolist()
 
 
 @examples(40)
@@ -83,26 +83,26 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
 )
 def test_series_restored_from_tails_continues_unchanged(steps: list[tuple[float, bool, str]], cuts: list[int]) -> None:
     key = SeriesKey("rpc", "append_entries", "p50")
-    whole = Series()
+    full_series = Series()
     part = SeriesStore()
     parts: list[bytes] = []
-    kept: Versions = {}
+    stored_versions: Versions = {}
     part.put(key, Series())
     time_s = 1_000.0
     for number, (passed_s, is_after_gap, origin) in enumerate(steps):
         time_s += passed_s
         growing = part.get(key)
         assert growing is not None
-        for series in (whole, growing):
+        for series in (full_series, growing):
             series.append(time_s, passed_s, origin=origin, is_after_gap=is_after_gap)
         if number in cuts:
-            parts.append(new_samples(part, kept))
+            parts.append(new_samples(part, stored_versions))
             part = restore_series(parts)
-            kept = versions(part)
+            stored_versions = versions(part)
     grown = part.get(key)
     assert grown is not None
-    assert grown.times_s.tolist() == whole.times_s.tolist()
-    assert grown.breaks_s.tolist() == whole.breaks_s.tolist()
+    assert grown.times_s.tolist() == full_series.times_s.tolist()
+    assert grown.breaks_s.tolist() == full_series.breaks_s.tolist()
 
 
 def test_samples_with_a_leading_gap_begin_a_new_segment() -> None:
@@ -111,16 +111,16 @@ def test_samples_with_a_leading_gap_begin_a_new_segment() -> None:
     series = Series()
     book.put(key, series)
     parts = []
-    kept = versions(book)
+    stored_versions = versions(book)
     for time_s in range(1_000, 1_012):
         series.append(float(time_s), 1.0, origin="a", is_after_gap=time_s == 1_010)
         if time_s % 4 == 3:
-            parts.append(new_samples(book, kept))
-            kept = versions(book)
-    again = restore_series([with_leading_gap(parts[0]), parts[1], with_leading_gap(parts[2])]).get(key)
-    assert again is not None
-    assert again.times_s.tolist() == series.times_s.tolist()
-    assert again.breaks_s.tolist() == [1_008, 1_010]
+            parts.append(new_samples(book, stored_versions))
+            stored_versions = versions(book)
+    restored_series = restore_series([with_leading_gap(parts[0]), parts[1], with_leading_gap(parts[2])]).get(key)
+    assert restored_series is not None
+    assert restored_series.times_s.tolist() == series.times_s.tolist()
+    assert restored_series.breaks_s.tolist() == [1_008, 1_010]
     with pytest.raises(SamplesError):
         with_leading_gap(b"nonsense")
 
@@ -153,13 +153,13 @@ def test_checkpoint_of_0_2_0_is_restored(tmp_path: Path) -> None:
     path = tmp_path / "helios.helios"
     path.write_bytes(lzma.decompress((FIXTURES / "releases/0.2.0/helios.helios.xz").read_bytes()))
     with closing(sqlite3.connect(path)) as connection:
-        (stored,) = connection.execute("SELECT state FROM checkpoint ORDER BY seq DESC").fetchone()
-    old = json.loads(zlib.decompress(stored))["observers"]
-    phases = {name: observer.connection.phase.value for name, observer in restore(stored).observers.items()}
+        (checkpoint,) = connection.execute("SELECT state FROM checkpoint ORDER BY seq DESC").fetchone()
+    old = json.loads(zlib.decompress(checkpoint))["observers"]
+    phases = {name: observer.connection.phase.value for name, observer in restore(checkpoint).observers.items()}
     assert phases == {name: observer["phase"] for name, observer in old.items()} != {}
 
 
-def test_older_checkpoint_has_peer_reports_if_only_the_leader_sent_them() -> None:
+def test_old_checkpoint_keeps_leader_only_peer_reports() -> None:
     driver = three_live()
     driver.beat_with_contacts()
     old = json.loads(zlib.decompress(store(driver.state)))

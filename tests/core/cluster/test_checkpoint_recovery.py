@@ -1,4 +1,4 @@
-"""Continuing from a checkpoint of another version."""
+"""Tests for recovering from a checkpoint written by another version."""
 
 import msgspec
 import pytest
@@ -11,33 +11,33 @@ from tests.core.cluster.checkpoints import packed
 from tests.replays.lab.replay import RECORDINGS, read_run
 
 
-def test_etcd_is_judged_the_same_although_all_other_fields_have_changed() -> None:
+def test_etcd_health_survives_incompatible_fields() -> None:
     observations = read_run(RECORDINGS / "power-off-leader.json.xz").product
     start = len(observations) // 8
-    whole = blank_projection(observations[0].received_ns)
+    reference = blank_projection(observations[0].received_ns)
     for observation in observations[:start]:
-        whole.apply(observation)
-    own = msgspec.json.decode(decompress(store(whole.state), MAX_STATE_BYTES))
-    observers = {name: {"source": item["source"], "moved": [item]} for name, item in own["observers"].items()}
+        reference.apply(observation)
+    document = msgspec.json.decode(decompress(store(reference.state), MAX_STATE_BYTES))
+    observers = {name: {"source": item["source"], "moved": [item]} for name, item in document["observers"].items()}
     part = blank_projection(0)
-    part.state = restore_foreign(packed({"now_ns": own["now_ns"], "observers": observers, "health": 7}))
-    assert part.state.members.keys() == whole.state.members.keys() != set()
+    part.state = restore_foreign(packed({"now_ns": document["now_ns"], "observers": observers, "health": 7}))
+    assert part.state.members.keys() == reference.state.members.keys() != set()
     for observation in observations[start:]:
-        whole.apply(observation)
+        reference.apply(observation)
         part.apply(observation)
-    found, expected = (
+    actual, expected = (
         (state.health.leader, [(incident.cause, incident.nodes) for incident in state.open_incidents])
-        for state in (part.state, whole.state)
+        for state in (part.state, reference.state)
     )
-    assert found == expected
-    assert found[1]
+    assert actual == expected
+    assert actual[1]
 
 
 _SEEN = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
 
 
 @pytest.mark.parametrize(
-    "stored",
+    "checkpoint",
     [
         b"no zlib",
         packed([]),
@@ -48,6 +48,6 @@ _SEEN = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
     ],
     ids=["bytes", "list", "time", "source", "type of source", "depth"],
 )
-def test_what_cannot_be_used_is_an_error(stored: bytes) -> None:
+def test_unusable_checkpoint_raises(checkpoint: bytes) -> None:
     with pytest.raises(CheckpointError):
-        restore_foreign(stored)
+        restore_foreign(checkpoint)

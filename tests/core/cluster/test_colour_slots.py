@@ -21,24 +21,24 @@ def report_peers(driver: ReducerDriver, *peers: str) -> dict[str, MemberColour]:
 
 
 def restart(driver: ReducerDriver) -> ReducerDriver:
-    seen = last_seen_in(restore(store(driver.state)))
-    assert seen is not None
+    last_seen = last_seen_in(restore(store(driver.state)))
+    assert last_seen is not None
     new_driver = ReducerDriver("a")
-    new_driver.see(first_tick(new_driver.state.now_ns, seen))
+    new_driver.see(first_tick(new_driver.state.now_ns, last_seen))
     return new_driver
 
 
 def test_colours_survive_changes_and_restarts() -> None:
     driver = ReducerDriver("a")
     original = report_peers(driver, "node1", "node3")
-    extended = report_peers(driver, "node0", "node1", "node3")
-    assert original.items() < extended.items()
+    extended_slots = report_peers(driver, "node0", "node1", "node3")
+    assert original.items() < extended_slots.items()
     assert restore_foreign(store(driver.state)).colour_slots == driver.state.colour_slots
-    assert report_peers(driver, "node0", "node3").items() < extended.items()
+    assert report_peers(driver, "node0", "node3").items() < extended_slots.items()
 
     driver = restart(restart(driver))  # the run in between reaches no node
-    assert report_peers(driver, "node0", "node3").items() < extended.items()
-    assert report_peers(driver, "added", "node0", "node1", "node3").items() > extended.items()
+    assert report_peers(driver, "node0", "node3").items() < extended_slots.items()
+    assert report_peers(driver, "added", "node0", "node1", "node3").items() > extended_slots.items()
 
 
 def test_replacements_get_distinct_colours() -> None:

@@ -1,4 +1,4 @@
-"""The health of the cluster. tests/replays/simulation checks it against random faults."""
+"""Tests for cluster health evaluation. See tests/replays/simulation for tests with random faults."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def test_leader_alone_shows_the_whole_cluster() -> None:
     assert [member.role for member in health.members.values()] == [Role.LEADER, Role.FOLLOWER, Role.FOLLOWER]
 
 
-def test_follower_alone_shows_the_leader_and_nothing_about_the_others() -> None:
+def test_single_follower_reveals_only_leader() -> None:
     health = report(watched("node2"), reporting=("node2",))
     assert health.level == Health.UNKNOWN
     assert health.leader == "node1"
@@ -43,8 +43,8 @@ def test_joining_member_does_not_make_the_health_unknown() -> None:
     assert health.members["node4"].reachability is Reachability.UNKNOWN
     driver.wait(STATUS_PERIOD_S)
     driver.beat(members=(*THREE, "node4"))
-    seen = {"last_contact_unix": driver.now_ns // NS}
-    driver.frame("node1", "latency", latency(peer("node2") | seen, peer("node3") | seen))
+    contact = {"last_contact_unix": driver.now_ns // NS}
+    driver.frame("node1", "latency", latency(peer("node2") | contact, peer("node3") | contact))
     driver.wait(2)
     health = viewed(driver).health
     assert health.text == "node1 is leader in term 1. The state of node4 is unknown. Writes work."
@@ -64,14 +64,14 @@ def test_everything_is_unknown_after_the_reports_expire() -> None:
     assert health.detail == "No server is reporting. It is unknown whether writes work."
 
 
-def test_state_without_ticks_is_not_the_present() -> None:
+def test_state_without_ticks_is_stale() -> None:
     driver = watched(*THREE)
     health = assess(driver.state, driver.now_ns + 60 * NS)
     assert health.level == Health.UNKNOWN
     assert health.detail == "No data: the last status is 1\xa0min old."
 
 
-def test_failure_tolerance_is_known_if_it_cannot_depend_on_an_unknown_member() -> None:
+def test_tolerance_known_if_unknown_member_is_irrelevant() -> None:
     driver = watched("node1")
     driver.wait(STATUS_PERIOD_S)
     driver.status("node1", "Leader")
@@ -81,15 +81,17 @@ def test_failure_tolerance_is_known_if_it_cannot_depend_on_an_unknown_member() -
     assert health.tolerance == 0
 
 
-def test_term_of_an_isolated_candidate_is_not_the_term_of_the_cluster() -> None:
+def test_cluster_term_ignores_isolated_candidate() -> None:
     driver = watched(*THREE)
     since_s = driver.now_ns // NS
     for term in range(20, 24):
         driver.wait(STATUS_PERIOD_S)
         driver.status("node3", "Candidate", term, leader="")
         driver.beat(commit=driver.now_ns // NS - START_S, but=("node3",))
-        seen = {"node2": driver.now_ns // NS, "node3": since_s}
-        driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
+        last_contacts = {"node2": driver.now_ns // NS, "node3": since_s}
+        driver.frame(
+            "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
+        )
     health = viewed(driver).health
     assert health.leader == "node1"
     assert health.term == 1
@@ -103,7 +105,7 @@ def test_roles_are_case_insensitive(state: str) -> None:
     assert driver.state.health.leader == "node1"
 
 
-def test_outage_at_the_start_says_what_each_address_does() -> None:
+def test_outage_at_startup_describes_each_address() -> None:
     cluster = idle_cluster(3)
     cluster.fail("a")
     cluster.fail("b")
@@ -117,7 +119,7 @@ def test_outage_at_the_start_says_what_each_address_does() -> None:
     assert second.startswith("Connection refused")
 
 
-def test_idle_cluster_without_metrics_is_healthy_and_says_what_is_not_seen() -> None:
+def test_idle_cluster_without_metrics_healthy_with_caveat() -> None:
     cluster = idle_cluster(3)
     cluster.change("bc", has_metrics=False)
     cluster.run(4)

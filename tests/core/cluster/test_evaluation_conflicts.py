@@ -1,4 +1,4 @@
-"""Reports that contradict each other are an incident. A delay is not."""
+"""Tests that conflicting reports raise an incident and delayed reports do not."""
 
 import pytest
 
@@ -37,7 +37,7 @@ def test_repeated_split_brain_reports_are_one_event() -> None:
     assert len(driver.state.leaderships) == 1
 
 
-def test_candidate_with_the_leader_of_the_last_term_is_no_conflict() -> None:
+def test_candidate_naming_previous_leader_is_not_conflict() -> None:
     driver = three_live()
     for _beat in range(3):
         driver.wait(5)
@@ -164,7 +164,7 @@ def test_unobserved_restart_explains_a_lower_commit_index() -> None:
     assert disputes(driver) == []
 
 
-def test_no_data_is_lost_if_the_last_status_of_a_new_leader_is_old() -> None:
+def test_stale_status_of_new_leader_is_not_data_loss() -> None:
     driver = watched(*THREE)
     driver.wait(2)
     driver.status("node1", "Leader", commit=20)
@@ -173,7 +173,7 @@ def test_no_data_is_lost_if_the_last_status_of_a_new_leader_is_old() -> None:
     assert not driver.state.data_losses
 
 
-def test_commit_index_that_falls_without_a_restart_is_a_conflict() -> None:
+def test_commit_regression_without_restart_is_conflict() -> None:
     driver = ReducerDriver(*THREE)
     for uptime_s, commit in ((0, 867), (5, 41), (10, 41)):
         real_three(driver, but=("node2",), commit=867)
@@ -182,7 +182,7 @@ def test_commit_index_that_falls_without_a_restart_is_a_conflict() -> None:
     assert disputes(driver) == ["commit_regressed"]
 
 
-def test_data_is_lost_if_all_members_stay_below_their_earlier_term() -> None:
+def test_term_regression_on_all_members_is_data_loss() -> None:
     driver = ReducerDriver(*THREE)
     report(driver, term=7)
     for node in THREE:

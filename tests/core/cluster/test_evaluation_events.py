@@ -1,4 +1,4 @@
-"""The events that are inferred from changes of the reports and of the view."""
+"""Tests for events inferred from changes in reports and cluster health."""
 
 from helios_desktop.core.model.event import NodeRestarted
 from helios_protocol.endpoints import RestCall
@@ -18,9 +18,9 @@ def test_started_node_is_reachable_and_restarted() -> None:
     assert "status_timeout" not in types([event for event in driver.events if event.node == "node3"])
     driver.beat(but=("node3",))
     assert types(driver.status("node3")) == ["node_reachable"]
-    (_, restarted) = driver.frame("node3", "uptime", {"current_uptime": "2s"})
-    assert restarted.body == NodeRestarted("node3", 3600 * NS, 2 * NS)
-    assert restarted.after_ns == up_ns
+    (_, restart_event) = driver.frame("node3", "uptime", {"current_uptime": "2s"})
+    assert restart_event.body == NodeRestarted("node3", 3600 * NS, 2 * NS)
+    assert restart_event.after_ns == up_ns
     assert types(driver.frame("node3", "uptime", {"current_uptime": "12s"})) == ["uptime"]
     assert viewed(driver).nodes["node3"].uptime_ns == 12 * NS
 
@@ -30,13 +30,13 @@ def test_missing_role_change_is_inferred_and_a_pushed_one_is_not() -> None:
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
     assert types(driver.status("node2", "Candidate", 2, leader=None)) == []
     driver.wait(1)
-    (_, derived) = driver.status("node2", "Follower", 2, leader=None)
-    assert derived.type == "state_change"
-    assert derived.node == "node2"
-    assert derived.body == StateChange("Candidate", "Follower", 2)
-    assert [reported.text for reported in derived.evidence][-1] == derived.observation.text
-    assert len(derived.evidence) == 2
-    assert derived.after_ns == derived.evidence[0].received_ns == derived.at_ns - NS
+    (_, inferred_event) = driver.status("node2", "Follower", 2, leader=None)
+    assert inferred_event.type == "state_change"
+    assert inferred_event.node == "node2"
+    assert inferred_event.body == StateChange("Candidate", "Follower", 2)
+    assert [observation.text for observation in inferred_event.evidence][-1] == inferred_event.observation.text
+    assert len(inferred_event.evidence) == 2
+    assert inferred_event.after_ns == inferred_event.evidence[0].received_ns == inferred_event.at_ns - NS
 
 
 def test_role_change_is_inferred_without_a_term() -> None:
@@ -53,13 +53,13 @@ def test_snapshot_is_inferred_from_a_status() -> None:
     assert viewed(driver).nodes["node1"].snapshot is None  # 0 means none yet
     driver.frame("node1", "snapshot", {"index": 50, "term": 1, "size_bytes": 10, "duration_ms": 1})
     assert types(driver.frame("node1", "status", {**data, "snapshot_last": 50})) == []
-    (_, derived) = driver.frame("node1", "status", {**data, "snapshot_last": 90})
-    assert derived.type == "snapshot"
-    assert derived.node == "node1"
-    assert len(derived.evidence) == 2
+    (_, inferred_event) = driver.frame("node1", "status", {**data, "snapshot_last": 90})
+    assert inferred_event.type == "snapshot"
+    assert inferred_event.node == "node1"
+    assert len(inferred_event.evidence) == 2
 
 
-def test_isolated_old_leader_does_not_affect_the_interval_of_the_election() -> None:
+def test_election_interval_ignores_isolated_old_leader() -> None:
     driver = ReducerDriver(*THREE)
     driver.real_status("node1", "Leader", 3)
     driver.wait(1)
@@ -68,9 +68,9 @@ def test_isolated_old_leader_does_not_affect_the_interval_of_the_election() -> N
     driver.wait(4)
     driver.real_status("node1", "Leader", 3)
     driver.wait(1)
-    derived = [event for event in driver.real_status("node2", "Leader", 4) if event.is_derived]
-    assert [event.type for event in derived] == ["state_change", "term_change", "leader_change"]
-    assert {event.after_ns for event in derived} == {follower_ns}
+    inferred_events = [event for event in driver.real_status("node2", "Leader", 4) if event.is_derived]
+    assert [event.type for event in inferred_events] == ["state_change", "term_change", "leader_change"]
+    assert {event.after_ns for event in inferred_events} == {follower_ns}
 
 
 def test_inferred_event_happened_after_the_last_different_report() -> None:

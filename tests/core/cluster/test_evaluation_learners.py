@@ -56,7 +56,7 @@ def test_learner_that_becomes_a_voter_counts_for_the_quorum() -> None:
     assert health.members["node4"].role == Role.FOLLOWER
 
 
-def test_learner_without_status_cannot_be_the_leader_that_no_node_names() -> None:
+def test_learner_cannot_be_unidentified_leader() -> None:
     driver = ReducerDriver(*ALL)
     for node, role in zip(ALL, ("Leader", "Follower", "Follower", "Learner"), strict=True):
         driver.real_status(node, role, members=ALL)
@@ -68,7 +68,7 @@ def test_learner_without_status_cannot_be_the_leader_that_no_node_names() -> Non
     assert viewed(driver).health.leader is None
 
 
-def test_lost_learner_is_degraded_and_writes_tolerate_as_many_failures_as_before() -> None:
+def test_lost_learner_degrades_health_but_not_tolerance() -> None:
     driver = with_learner()
     driver.frame("node4", "error", STOPPED)
     driver.wait(5)
@@ -84,11 +84,11 @@ def test_lost_learner_is_degraded_and_writes_tolerate_as_many_failures_as_before
 
 def test_running_learner_does_not_replace_a_lost_voter() -> None:
     driver = with_learner()
-    lost = ("node2", "node3")
-    for node in lost:
+    lost_nodes = ("node2", "node3")
+    for node in lost_nodes:
         driver.frame(node, "error", STOPPED)
     driver.wait(5)
-    beat(driver, lost=lost)
+    beat(driver, lost=lost_nodes)
     driver.wait(1)
     health = viewed(driver).health
     assert health.level == Health.CRITICAL
@@ -96,7 +96,7 @@ def test_running_learner_does_not_replace_a_lost_voter() -> None:
     assert "outage" in types(driver.events)
 
 
-def test_cluster_of_which_only_a_learner_is_known_has_unknown_health() -> None:
+def test_health_unknown_if_only_learner_is_known() -> None:
     driver = ReducerDriver("node4")
     driver.status("node4", "Learner", leader=None, members=("node4",))
     assert viewed(driver).health.level is Health.UNKNOWN

@@ -1,4 +1,4 @@
-"""The figures of each member, from its own reports and those of the leader."""
+"""Tests for per-node statistics derived from node and leader reports."""
 
 from pathlib import Path
 from typing import Any
@@ -27,9 +27,9 @@ def test_node_latency_is_measured_by_the_leader() -> None:
     driver = three_live()
     driver.wait(1)
     driver.frame("node1", "latency", latency(peer("node2", p50=1.5), peer("node3", p50=2.5)))
-    reported = viewed(driver).nodes["node2"].latency
-    assert reported is not None
-    assert reported.p50_value_ms == 1.5
+    node_latency = viewed(driver).nodes["node2"].latency
+    assert node_latency is not None
+    assert node_latency.p50_value_ms == 1.5
     assert viewed(driver).nodes["node2"].latency_ns == driver.now_ns
     assert viewed(driver).nodes["node1"].latency is None
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
@@ -99,13 +99,13 @@ def test_node_has_its_uptime_history() -> None:
 
 def test_go_gateway_status_has_the_latest_snapshot() -> None:
     driver = ReducerDriver("node1")
-    taken = {"latest_snapshot_index": 90, "latest_snapshot_term": 5, "latest_snapshot_size": 7}
-    driver.real_status("node1", "Leader", 6, snapshot={"has_snapshot": True, **taken})
-    reported = viewed(driver).nodes["node1"].snapshot
-    assert reported is not None
-    assert reported.value.index == 90
-    assert reported.value.term == 5
-    assert reported.value.size_bytes == 7
+    fields = {"latest_snapshot_index": 90, "latest_snapshot_term": 5, "latest_snapshot_size": 7}
+    driver.real_status("node1", "Leader", 6, snapshot={"has_snapshot": True, **fields})
+    snapshot = viewed(driver).nodes["node1"].snapshot
+    assert snapshot is not None
+    assert snapshot.value.index == 90
+    assert snapshot.value.term == 5
+    assert snapshot.value.size_bytes == 7
 
 
 def test_gateway_restart_discards_old_measurements() -> None:
@@ -118,8 +118,8 @@ def test_gateway_restart_discards_old_measurements() -> None:
     assert viewed(driver).nodes["node1"].snapshot is not None
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node1")
-    reported = {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 211, "leader": "node1", "peers": []}
-    driver.frame("node1", "status", reported, boot="b")
+    payload = {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 211, "leader": "node1", "peers": []}
+    driver.frame("node1", "status", payload, boot="b")
     assert viewed(driver).nodes["node1"].commit_index == 211
     assert viewed(driver).nodes["node1"].snapshot is None
     assert viewed(driver).nodes["node1"].uptime_ns is None
@@ -153,10 +153,10 @@ def test_raft_disabled_needs_the_right_rest_error() -> None:
     since_ns = driver.now_ns
     for _answer in range(2):
         driver.rest("node1", RestCall.STATUS, "Raft not enabled", status=503)
-        reported = driver.observer("node1").raft_disabled
-        assert reported is not None
-        assert reported.value == "Raft not enabled"
-        assert reported.at_ns == since_ns
+        raft_disabled = driver.observer("node1").raft_disabled
+        assert raft_disabled is not None
+        assert raft_disabled.value == "Raft not enabled"
+        assert raft_disabled.at_ns == since_ns
         driver.wait(1)
     driver.status("node1", "Leader")
     assert driver.observer("node1").raft_disabled is None
@@ -170,9 +170,9 @@ def test_documented_metrics_are_merged() -> None:
     driver.frame("node1", "custom_metrics", {"a": {"type": "counter", "value": 1}})
     driver.frame("node1", "custom_metrics", {"b": {"type": "gauge", "value": 2}})
     driver.frame("node1", "custom_metrics", {"a": {"type": "counter", "value": 3}})
-    reported = driver.observer("node1").report.metrics
-    assert reported is not None
-    assert {name: metric.value for name, metric in reported.value.metrics.items()} == {"a": 3, "b": 2}
+    metrics = driver.observer("node1").report.metrics
+    assert metrics is not None
+    assert {name: metric.value for name, metric in metrics.value.metrics.items()} == {"a": 3, "b": 2}
 
 
 def test_another_node_at_the_same_address_inherits_nothing() -> None:

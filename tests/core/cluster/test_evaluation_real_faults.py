@@ -1,4 +1,4 @@
-"""What is said about faults of a real Helios cluster. Each file has the frames of its three Go gateways."""
+"""Health evaluation tests using faults captured from a real three-node Helios cluster."""
 
 import pytest
 
@@ -16,15 +16,15 @@ from tests.support.real_faults import real_fault
 def states(name: str) -> list[ClusterState]:
     """Return the state at each whole second of a capture."""
     state = ClusterState()
-    found = []
+    history = []
     for observation in real_fault(f"{name}.jsonl.xz"):
         state, _events = apply_observation(state, observation)
         if observation.kind is Kind.TICK:
-            found.append(state)
-    return found
+            history.append(state)
+    return history
 
 
-def test_follower_whose_packets_are_dropped_is_one_incident_while_writes_work() -> None:
+def test_follower_packet_drop_is_incident_without_outage() -> None:
     during = states("follower_cut_off_by_dropped_packets")[17:47]
     assert {(item.health.level, item.health.writes) for item in during} == {(Health.DEGRADED, Writes.WORKING)}
     assert {tuple(incident.sentence for incident in item.open_incidents) for item in during} == {
@@ -40,11 +40,11 @@ def test_stall_after_a_snapshot_is_a_critical_incident() -> None:
 @pytest.mark.parametrize(
     ("name", "since_s"), [("leader_killed_followers_report_late", 12), ("new_leader_not_yet_reconnected", 49)]
 )
-def test_writes_from_before_a_stall_or_a_restart_prove_nothing(name: str, since_s: int) -> None:
+def test_writes_before_stall_or_restart_are_ignored(name: str, since_s: int) -> None:
     assert {state.health.writes for state in states(name)[since_s:]} <= {Writes.STOPPED, Writes.UNKNOWN}
 
 
-def test_last_responses_of_killed_followers_do_not_make_the_cluster_healthy() -> None:
+def test_killed_followers_last_responses_are_not_healthy() -> None:
     recording = read_recording(RECORDINGS / f"go-both-followers-killed{SUFFIX}")
     kill = recording.truth.faults[0]
     rows = replay(recording.observations, recording.zero_ns)

@@ -1,4 +1,4 @@
-"""What the headline and its detail say if gateways do not report."""
+"""Tests for the headline and its detail text when gateways stop reporting."""
 
 import pytest
 
@@ -14,7 +14,7 @@ def test_one_slow_link_explains_why_no_status_is_current() -> None:
     assert driver.state.health.detail.startswith("The link is slow, so messages arrive late.")
 
 
-def test_silent_majority_is_counted_once_and_hides_no_other_problem() -> None:
+def test_silent_majority_counted_once_with_other_problems() -> None:
     driver = three_live()
     driver.live("stray")
     for node in THREE[1:]:
@@ -28,7 +28,7 @@ def test_silent_majority_is_counted_once_and_hides_no_other_problem() -> None:
     )
 
 
-def test_gateway_whose_login_was_once_refused_does_not_respond_when_it_falls_silent() -> None:
+def test_silence_after_earlier_login_error_is_unresponsive() -> None:
     driver = ReducerDriver()
     driver.phase("node3", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     driver.live(*THREE)
@@ -40,7 +40,7 @@ def test_gateway_whose_login_was_once_refused_does_not_respond_when_it_falls_sil
 
 
 @pytest.mark.parametrize(("failed_s", "gone_s"), [(2, 2), (12, 5)])
-def test_silent_member_was_gone_when_its_connection_failed_or_its_status_was_due(failed_s: int, gone_s: int) -> None:
+def test_loss_dated_by_disconnect_or_overdue_status(failed_s: int, gone_s: int) -> None:
     driver = three_live()
     reported_ns = driver.now_ns
     for second in range(1, 21):
@@ -66,33 +66,33 @@ def test_forwarded_port_that_has_ended_blames_no_member() -> None:
     assert not driver.state.open_incidents
 
 
-def with_silent_nodes(size: int, watched: int, silent: int, *, is_busy: bool = True) -> ReducerDriver:
+def with_silent_nodes(size: int, monitored: int, silent: int, *, is_busy: bool = True) -> ReducerDriver:
     """Return a cluster whose first nodes are watched. The last of those are not responding."""
     members = tuple(f"node{number}" for number in range(1, size + 1))
-    driver = ReducerDriver(*members[:watched])
+    driver = ReducerDriver(*members[:monitored])
     for period in range(7):
         driver.wait(5)
-        responding = watched if period < 2 else watched - silent
+        responding = monitored if period < 2 else monitored - silent
         driver.beat(commit=100 + period if is_busy else 100, members=members, but=members[responding:])
     driver.tick()
     return driver
 
 
 @pytest.mark.parametrize(
-    ("size", "watched", "silent"), [(2, 2, 1), (3, 3, 1), (3, 2, 1), (4, 4, 1), (5, 5, 2), (5, 3, 2), (7, 7, 3)]
+    ("size", "monitored", "silent"), [(2, 2, 1), (3, 3, 1), (3, 2, 1), (4, 4, 1), (5, 5, 2), (5, 3, 2), (7, 7, 3)]
 )
-def test_plain_cluster_without_a_spare_node_warns_of_the_next_failure(size: int, watched: int, silent: int) -> None:
-    health = with_silent_nodes(size, watched, silent).state.health
+def test_plain_cluster_without_spare_node_warns(size: int, monitored: int, silent: int) -> None:
+    health = with_silent_nodes(size, monitored, silent).state.health
     assert health.detail == "Writes work. One more failure may stop them."
     assert health.tolerance is None
 
 
-@pytest.mark.parametrize(("size", "watched", "silent"), [(5, 5, 1), (5, 2, 1), (7, 7, 2)])
-def test_plain_cluster_that_may_have_a_spare_node_does_not_warn(size: int, watched: int, silent: int) -> None:
-    assert with_silent_nodes(size, watched, silent).state.health.detail == "Writes work."
+@pytest.mark.parametrize(("size", "monitored", "silent"), [(5, 5, 1), (5, 2, 1), (7, 7, 2)])
+def test_plain_cluster_that_may_have_a_spare_node_does_not_warn(size: int, monitored: int, silent: int) -> None:
+    assert with_silent_nodes(size, monitored, silent).state.health.detail == "Writes work."
 
 
-def test_idle_plain_cluster_warns_of_the_next_failure_only_while_it_has_a_quorum() -> None:
+def test_idle_plain_cluster_warns_only_with_quorum() -> None:
     assert with_silent_nodes(3, 3, 1, is_busy=False).state.health.detail.endswith("One more failure may stop writes.")
     assert "failure" not in with_silent_nodes(3, 3, 2, is_busy=False).state.health.detail
     assert "failure" not in with_silent_nodes(3, 2, 1, is_busy=False).state.health.detail

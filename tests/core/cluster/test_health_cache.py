@@ -1,4 +1,4 @@
-"""Skipping a verdict that stands changes nothing: each state and each event equals that of judging every time."""
+"""Tests that cached health evaluation yields the same states and events as uncached evaluation."""
 
 import lzma
 import random
@@ -47,32 +47,32 @@ class Stored(msgspec.Struct):
 def share_skipped(observations: Iterable[Observation]) -> float:
     """Fold both ways, compare after each observation, and return the share of ticks that was not judged."""
     state = ClusterState()
-    skipped = []
+    cache_hits = []
     for observation in observations:
         before = state
         (state, events) = apply_observation(state, observation)
         if before.outdated is not DirtyLevel.VERDICT:
-            judged, expected = apply_observation(replace(before, outdated=DirtyLevel.VERDICT), observation)
-            assert asdict(state.health) == asdict(judged.health)
-            assert asdict(state) == asdict(replace(judged, outdated=state.outdated))
+            uncached_state, expected = apply_observation(replace(before, outdated=DirtyLevel.VERDICT), observation)
+            assert asdict(state.health) == asdict(uncached_state.health)
+            assert asdict(state) == asdict(replace(uncached_state, outdated=state.outdated))
             assert events == expected
         if observation.kind is Kind.TICK:
-            skipped.append(health_cache.stands(replace(before, now_ns=state.now_ns)))
-    return sum(skipped) / len(skipped)
+            cache_hits.append(health_cache.stands(replace(before, now_ns=state.now_ns)))
+    return sum(cache_hits) / len(cache_hits)
 
 
-def plain_cluster(seed: int, nodes: int, watched: int, writes: float, oddities: float) -> Iterator[Observation]:
+def plain_cluster(seed: int, nodes: int, monitored: int, writes: float, oddities: float) -> Iterator[Observation]:
     """Yield three minutes of the guide's messages. With the probability `oddities`, a status begins to be odd."""
     rng = random.Random(seed)
     names = [f"node{number}" for number in range(1, nodes + 1)]
-    phases = {node: rng.choice((0, rng.randrange(5))) for node in rng.sample(names, watched)}
+    phases = {node: rng.choice((0, rng.randrange(5))) for node in rng.sample(names, monitored)}
     yield from (connection_observation(node, 1, START_NS, ConnectionChange(Phase.LIVE)) for node in phases)
-    written = 1_000.0
+    write_count = 1_000.0
     odd = dict[str, tuple[int, dict[str, Any]]]()
     for second in range(1, 180):
-        written += writes
+        write_count += writes
         for place, node in enumerate(node for node, phase in phases.items() if second % 5 == phase):
-            index = int(written)
+            index = int(write_count)
             at_ns = START_NS + second * NS + place * NS // 8 + rng.randrange(NS // 8)
             if rng.random() < oddities:
                 odd[node] = second + rng.choice((1, 11, 31)), oddity(rng, index)
@@ -110,9 +110,9 @@ def oddity(rng: random.Random, index: int) -> dict[str, Any]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 10])
-@pytest.mark.parametrize(("nodes", "watched"), [(1, 1), (3, 1), (5, 5)])
-def test_calm_cluster_is_rarely_judged(nodes: int, watched: int, writes: int) -> None:
-    assert share_skipped(plain_cluster(1, nodes, watched, writes, 0)) > 0.7
+@pytest.mark.parametrize(("nodes", "monitored"), [(1, 1), (3, 1), (5, 5)])
+def test_stable_cluster_is_rarely_evaluated(nodes: int, monitored: int, writes: int) -> None:
+    assert share_skipped(plain_cluster(1, nodes, monitored, writes, 0)) > 0.7
 
 
 @pytest.mark.slow
@@ -120,31 +120,33 @@ def test_calm_cluster_is_rarely_judged(nodes: int, watched: int, writes: int) ->
 @pytest.mark.parametrize(
     "seed", [pytest.param(seed, marks=[pytest.mark.slow] * (seed not in QUICK_SEEDS)) for seed in range(110 * SCALE)]
 )
-def test_odd_reports_are_judged_at_once(seed: int) -> None:
+def test_unusual_reports_invalidate_cache(seed: int) -> None:
     rng = random.Random(seed)
     nodes = rng.randint(1, 5)
-    watched = rng.choice((nodes, rng.randint(1, nodes)))
-    share_skipped(plain_cluster(seed, nodes, watched, rng.choice((0, 0.3, 1, 10, 10)), 0.1 / watched))
+    monitored_count = rng.choice((nodes, rng.randint(1, nodes)))
+    share_skipped(plain_cluster(seed, nodes, monitored_count, rng.choice((0, 0.3, 1, 10, 10)), 0.1 / monitored_count))
 
 
 @pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.parametrize("seed", range(6 * SCALE))
-def test_random_faults_are_judged_at_once(seed: int) -> None:
+def test_random_faults_invalidate_cache(seed: int) -> None:
     share_skipped(SequenceRun(seed, random_setup(seed)).record().observations)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("path", sorted(FIXTURES.glob("*/*.json.xz")), ids=lambda path: path.name)
-def test_real_recording_is_judged_as_at_every_tick(path: Path) -> None:
-    stored = msgspec.json.decode(lzma.decompress(path.read_bytes()), type=Stored | list[Observation])
-    share_skipped(stored.observations + stored.product if isinstance(stored, Stored) else stored)
+def test_real_recording_matches_uncached(path: Path) -> None:
+    recording = msgspec.json.decode(lzma.decompress(path.read_bytes()), type=Stored | list[Observation])
+    share_skipped(recording.observations + recording.product if isinstance(recording, Stored) else recording)
 
 
-def test_clock_that_is_set_back_is_news() -> None:
+def test_clock_rollback_invalidates_cache() -> None:
     share_skipped(
-        replace(seen, received_ns=seen.received_ns - 100 * NS) if seen.received_ns >= START_NS + 60 * NS else seen
-        for seen in plain_cluster(1, 1, 1, 0, 0)
+        replace(observation, received_ns=observation.received_ns - 100 * NS)
+        if observation.received_ns >= START_NS + 60 * NS
+        else observation
+        for observation in plain_cluster(1, 1, 1, 0, 0)
     )
 
 
@@ -165,12 +167,12 @@ def test_display_only_field_keeps_cache(writes: int) -> None:
     assert context.status_message.cluster_health == StatusClusterHealth(total_peers=13)
 
 
-def test_routine_message_outdates_only_the_figures() -> None:
-    guide = Guide()
-    guide.run(20)
-    guide.wait(0.1)
-    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
-    assert guide.state.outdated is DirtyLevel.FIGURES
+def test_routine_message_invalidates_only_statistics() -> None:
+    driver = Guide()
+    driver.run(20)
+    driver.wait(0.1)
+    driver.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    assert driver.state.outdated is DirtyLevel.FIGURES
 
 
 @pytest.mark.slow
@@ -183,11 +185,11 @@ def test_routine_message_outdates_only_the_figures() -> None:
         pytest.param([None] * 12, id="no status has an index"),
     ],
 )
-@pytest.mark.parametrize("watched", [THREE, THREE[1:2]])
-def test_pause_in_the_commits_is_judged_at_once(commits: list[Any], watched: tuple[str, ...]) -> None:
-    driver = ReducerDriver(*watched)
+@pytest.mark.parametrize("monitored", [THREE, THREE[1:2]])
+def test_commit_pause_invalidates_cache(commits: list[Any], monitored: tuple[str, ...]) -> None:
+    driver = ReducerDriver(*monitored)
     for commit in commits:
-        driver.beat(commit=commit, but=tuple(set(THREE) - set(watched)))
+        driver.beat(commit=commit, but=tuple(set(THREE) - set(monitored)))
         driver.wait(5)
     share_skipped(driver.observations)
 
@@ -195,7 +197,7 @@ def test_pause_in_the_commits_is_judged_at_once(commits: list[Any], watched: tup
 @pytest.mark.slow
 @pytest.mark.parametrize("waiting", [{"last_log": 102}, {"applied_index": 98}])
 @pytest.mark.parametrize("node", THREE[:2])
-def test_entries_that_wait_in_an_idle_cluster_are_judged_at_once(waiting: dict[str, int], node: str) -> None:
+def test_pending_entries_invalidate_idle_cache(waiting: dict[str, int], node: str) -> None:
     driver = ReducerDriver(*THREE)
     for period in range(16):
         for member in THREE:
@@ -206,7 +208,7 @@ def test_entries_that_wait_in_an_idle_cluster_are_judged_at_once(waiting: dict[s
     share_skipped(driver.observations)
 
 
-def test_follower_that_only_catches_up_does_not_show_that_writes_work() -> None:
+def test_follower_catch_up_does_not_confirm_writes() -> None:
     driver = ReducerDriver(*THREE)
     for commit in range(100, 500, 50):
         for node in THREE[1:]:
@@ -222,11 +224,11 @@ def test_follower_that_only_catches_up_does_not_show_that_writes_work() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("quiet_s", [0, 2, 3])
-@pytest.mark.parametrize("watched", [THREE, THREE[:1]])
-def test_last_contact_of_a_peer_is_judged_as_at_every_tick(quiet_s: int, watched: tuple[str, ...]) -> None:
-    driver = ReducerDriver(*watched)
+@pytest.mark.parametrize("monitored", [THREE, THREE[:1]])
+def test_peer_last_contact_matches_uncached(quiet_s: int, monitored: tuple[str, ...]) -> None:
+    driver = ReducerDriver(*monitored)
     for period in range(12):
-        driver.beat(commit=100 + 50 * period, but=THREE[len(watched) :])
+        driver.beat(commit=100 + 50 * period, but=THREE[len(monitored) :])
         if period < 7:
             ages_s = {"node2": 0, "node3": quiet_s * (period > 4)}
             peers = (peer(node) | {"last_contact_unix": driver.now_ns // NS - age_s} for node, age_s in ages_s.items())
@@ -237,7 +239,7 @@ def test_last_contact_of_a_peer_is_judged_as_at_every_tick(quiet_s: int, watched
     assert share_skipped(driver.observations) > 0
 
 
-def test_contacts_that_expired_long_ago_are_no_news() -> None:
+def test_long_expired_contacts_keep_cache() -> None:
     driver = ReducerDriver(*THREE)
     for period in range(20):
         driver.beat(commit=100 + 50 * period)
@@ -248,7 +250,7 @@ def test_contacts_that_expired_long_ago_are_no_news() -> None:
     assert health_cache.stands(driver.state)
 
 
-def test_leader_without_a_name_is_judged_as_at_every_tick() -> None:
+def test_unnamed_leader_matches_uncached() -> None:
     driver = ReducerDriver(*THREE[1:])
     for period in range(18):
         for node in THREE[1:]:
@@ -264,19 +266,19 @@ def test_leader_without_a_name_is_judged_as_at_every_tick() -> None:
     ids=str,
 )
 @pytest.mark.parametrize("writes", [0, 50])
-def test_one_odd_status_and_the_time_after_it_are_judged(odd: dict[str, Any], writes: int) -> None:
+def test_single_unusual_status_matches_uncached(odd: dict[str, Any], writes: int) -> None:
     driver = ReducerDriver(*THREE)
     for period in range(15):
-        usual: dict[str, Any] = {"commit": 100 + writes * period}
+        defaults: dict[str, Any] = {"commit": 100 + writes * period}
         if period == 10:
-            driver.status("node3", **usual | odd)
-        driver.beat(commit=usual["commit"])
+            driver.status("node3", **defaults | odd)
+        driver.beat(commit=defaults["commit"])
         driver.wait(5)
     share_skipped(driver.observations)
 
 
 @pytest.mark.parametrize("writes", [0, 50])
-def test_statuses_that_keep_pace_are_no_news(writes: int) -> None:
+def test_steady_statuses_keep_cache(writes: int) -> None:
     driver = ReducerDriver(*THREE)
     for period in range(10):
         driver.beat(commit=100 + writes * period)
@@ -292,15 +294,15 @@ def test_statuses_that_keep_pace_are_no_news(writes: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("commits", "applied"), [(2, 1), (1, 0), (2, 0)])
-def test_node_that_applies_its_few_commits_ever_later_is_judged_at_once(commits: int, applied: int) -> None:
-    guide = Guide()
-    guide.run(30)
-    index = guide.data["commit_index"]
+def test_growing_apply_delay_invalidates_cache(commits: int, applied: int) -> None:
+    driver = Guide()
+    driver.run(30)
+    index = driver.data["commit_index"]
     for period in range(1, 7):
-        guide.frame(
+        driver.frame(
             GATEWAY,
             "status",
-            guide.data | {"commit_index": index + commits * period, "last_applied": index + applied * period},
+            driver.data | {"commit_index": index + commits * period, "last_applied": index + applied * period},
         )
-        guide.wait(5)
-    share_skipped(guide.observations)
+        driver.wait(5)
+    share_skipped(driver.observations)

@@ -1,4 +1,4 @@
-"""Gateways of one connection that belong to different clusters, or to a simulation."""
+"""Tests for connections whose gateways belong to different clusters or to a simulation."""
 
 from itertools import permutations
 
@@ -44,7 +44,7 @@ def test_largest_group_is_the_cluster_whoever_responds_first(order: str, stray: 
     assert driver.state.outages == ()
 
 
-def test_stray_gateway_does_not_take_the_place_of_a_cluster_that_is_down() -> None:
+def test_stray_gateway_does_not_replace_down_cluster() -> None:
     driver = ReducerDriver(*"abc")
     for gateway, node in zip("ab", THREE, strict=False):
         report(driver, gateway, node, THREE)
@@ -56,7 +56,7 @@ def test_stray_gateway_does_not_take_the_place_of_a_cluster_that_is_down() -> No
     assert driver.state.health.level is not Health.HEALTHY
 
 
-def test_repaired_gateway_belongs_to_the_cluster_again_also_without_peers() -> None:
+def test_repaired_gateway_rejoins_even_without_peers() -> None:
     driver = ReducerDriver(*"abc")
     for gateway, node, members in (("a", "node1", THREE), ("b", "node2", THREE), ("c", "default1", ("default1",))):
         report(driver, gateway, node, members)
@@ -66,14 +66,14 @@ def test_repaired_gateway_belongs_to_the_cluster_again_also_without_peers() -> N
     assert driver.state.observers["c"].node == "node3"
 
 
-def test_missing_peers_prove_nothing() -> None:
+def test_missing_peers_are_inconclusive() -> None:
     driver = ReducerDriver(*THREE)
     for node in THREE:
         driver.frame(node, "status", {"node_id": node, "state": "Follower", "term": 5, "leader": "node1"})
     assert not any(observer.other_cluster for observer in driver.state.observers.values())
 
 
-def test_tunnel_that_leads_to_other_members_has_one_row_and_no_election() -> None:
+def test_redirected_tunnel_adds_row_but_no_election() -> None:
     driver = ReducerDriver(*"ab")
     for members in (THREE, STAGE):
         for _period in range(4):
@@ -88,7 +88,7 @@ def test_tunnel_that_leads_to_other_members_has_one_row_and_no_election() -> Non
 
 
 @pytest.mark.parametrize("was_real", [False, True])
-def test_simulation_in_place_of_a_real_cluster_follows_a_row_and_raises_no_alert(*, was_real: bool) -> None:
+def test_switch_to_simulation_adds_row_but_no_alert(*, was_real: bool) -> None:
     driver = ReducerDriver("a", "b", "c")
     for is_simulated in (not was_real, True):
         for _period in range(3):
@@ -127,7 +127,7 @@ def test_simulation_does_not_join_real_nodes_of_the_same_names(message_type: str
     assert not driver.state.is_simulated
 
 
-def test_real_cluster_raises_alerts_although_one_address_leads_to_a_simulation() -> None:
+def test_one_simulated_address_does_not_suppress_alerts() -> None:
     driver = ReducerDriver(*"abc")
     for _period in range(4):
         for gateway, node in zip("abc", THREE, strict=True):
@@ -138,7 +138,7 @@ def test_real_cluster_raises_alerts_although_one_address_leads_to_a_simulation()
     assert "incident" in [condition.kind for condition in find_conditions(driver.state).conditions]
 
 
-def test_two_stray_gateways_outnumber_the_cluster_only_if_they_belong_together() -> None:
+def test_stray_gateways_win_only_if_in_same_cluster() -> None:
     driver = ReducerDriver(*"abc")
     for _period in range(2):
         report(driver, "a", "node1", THREE)
@@ -152,7 +152,7 @@ def test_two_stray_gateways_outnumber_the_cluster_only_if_they_belong_together()
     assert doubts(driver) == ["unknown_members"]
 
 
-def test_stray_gateway_counts_for_the_cluster_that_it_reported_last() -> None:
+def test_stray_gateway_counts_for_last_reported_cluster() -> None:
     driver = ReducerDriver(*"abc")
     report(driver, "a", "node1", THREE)
     driver.wait(5)
@@ -163,7 +163,7 @@ def test_stray_gateway_counts_for_the_cluster_that_it_reported_last() -> None:
     assert doubts(driver) == ["unknown_members"]
 
 
-def test_gateway_that_was_closed_no_longer_decides_which_cluster_this_is() -> None:
+def test_closed_gateway_does_not_affect_identity() -> None:
     driver = ReducerDriver(*"ab")
     report(driver, "a", "node1", THREE)
     driver.phase("a", Phase.CLOSED)

@@ -1,4 +1,4 @@
-"""A checkpoint with the right types can break what the fold assumes. That is never an internal error."""
+"""Tests that well-typed checkpoints that violate reducer invariants cause no internal error."""
 
 import json
 import sqlite3
@@ -30,28 +30,28 @@ def recording(path: Path, source: str, monkeypatch: pytest.MonkeyPatch) -> Path:
     return reported.record(path, before + following)
 
 
-def put(path: Path, stored: bytes) -> None:
+def put(path: Path, checkpoint: bytes) -> None:
     with closing(sqlite3.connect(path)) as connection, connection:
-        assert connection.execute("UPDATE checkpoint SET state = ?", (stored,)).rowcount
+        assert connection.execute("UPDATE checkpoint SET state = ?", (checkpoint,)).rowcount
 
 
 @pytest.mark.parametrize("source", SOURCES)
 def test_consistent_checkpoint_keeps_its_conclusions(source: str) -> None:
-    stored = store(real(source)[1])
-    assert restore_checked(stored, FOLD_VERSION) == restore(stored)
+    checkpoint = store(real(source)[1])
+    assert restore_checked(checkpoint, FOLD_VERSION) == restore(checkpoint)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("source", SOURCES)
 def test_monitor_continues_from_any_checkpoint_of_a_recorder(source: str) -> None:
     _before, state, following = real(source)
-    continued = 0
-    for change, stored in mutated(state, every=3):
-        if (monitor := relayed(state, stored)).is_relayed:
+    resume_count = 0
+    for change, checkpoint in mutated(state, every=3):
+        if (monitor := relayed(state, checkpoint)).is_relayed:
             monitor.feed.on_relayed(following)
             assert monitor.state.now_ns >= following[-1].received_ns, change
-            continued += 1
-    assert continued > 100
+            resume_count += 1
+    assert resume_count > 100
 
 
 def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -59,18 +59,18 @@ def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeyp
     # Only a tick after the next message reads the counts of an idle connection.
     samples = RateSample(state.now_ns, ()), RateSample(state.now_ns, (0,) * len(Topic))
     idle = {name: replace(item, traffic=Traffic(rate_samples=samples)) for name, item in state.observers.items()}
-    stored = store(replace(state, observers=idle))
-    assert restore_checked(stored, FOLD_VERSION) == restore(stored)
-    monitor = relayed(state, stored)
+    checkpoint = store(replace(state, observers=idle))
+    assert restore_checked(checkpoint, FOLD_VERSION) == restore(checkpoint)
+    monitor = relayed(state, checkpoint)
     monitor.feed.on_relayed(following)
-    put(path := recording(tmp_path / "a.helios", "etcd", monkeypatch), stored)
+    put(path := recording(tmp_path / "a.helios", "etcd", monkeypatch), checkpoint)
     with JournalReader(path) as reader:
         last = reader.seq_at(following[-1].received_ns)
         ends = [monitor.state, position_at(reader, last).projection.state, state_at(reader, reader.runs()[0], last)]
     assert [(end.now_ns, end.members) for end in ends] == [(following[-1].received_ns, state.members)] * 3
 
 
-def test_error_of_the_fold_itself_is_not_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reducer_error_propagates(monkeypatch: pytest.MonkeyPatch) -> None:
     state = real("helios")[1]
     monitor = relayed(state, store(state))
     monkeypatch.setattr(evaluation, "evaluate_health", lambda *_arguments: 1 / 0)
@@ -83,8 +83,8 @@ def test_error_of_the_fold_itself_is_not_hidden(monkeypatch: pytest.MonkeyPatch)
 async def test_commands_read_a_recording_whose_checkpoint_lacks_a_part(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, part: str
 ) -> None:
-    def emptied(found: dict[str, object]) -> dict[str, object]:
-        return {key: type(value)() if key == part else value for key, value in found.items()}
+    def emptied(fields: dict[str, object]) -> dict[str, object]:
+        return {key: type(value)() if key == part else value for key, value in fields.items()}
 
     state = json.loads(zlib.decompress(store(real("etcd")[1])), object_hook=emptied)
     put(path := recording(tmp_path / "a.helios", "etcd", monkeypatch), zlib.compress(json.dumps(state).encode()))

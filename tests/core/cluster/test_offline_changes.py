@@ -1,4 +1,4 @@
-"""What has changed between two runs becomes an event, but only once the nodes had time to report."""
+"""Tests for detecting changes that happened between two monitoring runs."""
 
 import pytest
 
@@ -26,10 +26,10 @@ def driver() -> ReducerDriver:
     last = ReducerDriver(*"abc")
     driver = ReducerDriver(*"abc")
     report(last, "abc")
-    seen = last_seen_in(last.state)
-    assert seen is not None
+    last_seen = last_seen_in(last.state)
+    assert last_seen is not None
     driver.wait(10)
-    driver.see(first_tick(driver.state.now_ns, seen))
+    driver.see(first_tick(driver.state.now_ns, last_seen))
     return driver
 
 
@@ -48,13 +48,13 @@ def test_other_members_are_noted_as_soon_as_all_have_responded(driver: ReducerDr
     ("gateway", "members", "term", "expected"),
     [("a", OTHERS, 5, "unknown_members"), ("a", THREE, 2, "cluster_reset"), ("b", (*THREE, "node4"), 5, "peer_change")],
 )
-def test_one_node_is_believed_after_a_period(
+def test_single_node_trusted_after_status_period(
     driver: ReducerDriver, gateway: str, members: tuple[str, ...], term: int, expected: str
 ) -> None:
     assert [report(driver, gateway, members, term) for _second in range(7)] == [[]] * 4 + [[expected]] * 3
 
 
-def test_leader_is_believed_about_the_members_at_once(driver: ReducerDriver) -> None:
+def test_leader_member_list_trusted_immediately(driver: ReducerDriver) -> None:
     assert report(driver, "a", (*THREE, "node4")) == ["peer_change"]
 
 

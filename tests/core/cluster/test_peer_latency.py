@@ -67,13 +67,13 @@ def test_peer_data_does_not_change_fault_detection(recording: list[Observation])
 
 
 def test_repeated_statistics_add_no_sample() -> None:
-    guide = Guide()
+    driver = Guide()
 
     for count in (10, 15, 15, 15):
         stats = {"count": count, "avg_value_ms": count, "min_value_ms": 1, "max_value_ms": 20}
-        guide.frame(GATEWAY, "latency", latency({"peer_id": "node2", "append_entries": stats, "aggregated": stats}))
-        guide.wait(1)
+        driver.frame(GATEWAY, "latency", latency({"peer_id": "node2", "append_entries": stats, "aggregated": stats}))
+        driver.wait(1)
 
-    series = guide.series.get(SeriesKey("peer", "node2", "avg"))
+    series = driver.series.get(SeriesKey("peer", "node2", "avg"))
     assert series is not None
     assert series.values.tolist() == [10, 15]

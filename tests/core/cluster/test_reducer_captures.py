@@ -1,4 +1,4 @@
-"""Captured messages of a Go gateway lead to the right state and events.
+"""Reducer tests using messages captured from a Go gateway.
 
 The expected values were taken from the captures by hand (states, terms, indices, peers, actions), and not printed
 by the program.
@@ -129,7 +129,7 @@ def changes(driver: ReducerDriver) -> list[tuple[str, object]]:
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_captured_scenario_leads_to_the_expected_state_and_events(captures: Path, name: str) -> None:
+def test_captured_scenario_state_and_events(captures: Path, name: str) -> None:
     expected = SCENARIOS[name]
     driver = played(captures / f"{name}.jsonl")
     health = driver.state.health
@@ -152,17 +152,17 @@ def test_every_capture_has_a_scenario(captures: Path) -> None:
 
 def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
     driver = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
-    reported = changes(driver)
-    assert reported[0] == ("leader_change", LeaderChange(None, "node-1", 2))
-    assert reported[2:5] == [
+    change_events = changes(driver)
+    assert change_events[0] == ("leader_change", LeaderChange(None, "node-1", 2))
+    assert change_events[2:5] == [
         ("state_change", StateChange("Follower", "Leader", 3)),
         ("term_change", TermChange(2, 3)),
         ("leader_change", LeaderChange("node-1", "node-2", 3)),
     ]
     # It was started again. There is no connection to its gateway here, but the new leader reaches it.
-    reach = [(name, body.node_id) for name, body in reported if isinstance(body, NodeReach)]
+    reach = [(name, body.node_id) for name, body in change_events if isinstance(body, NodeReach)]
     assert reach == [("node_unreachable", "node-1"), ("node_reachable", "node-1")]
-    assert [led.leader for led in driver.state.leaderships] == ["node-1", "node-2"]
+    assert [leadership.leader for leadership in driver.state.leaderships] == ["node-1", "node-2"]
     node3 = driver.node("node-3")
     assert driver.state.health.members["node-3"].role == Role.FOLLOWER
     assert node3.lag == 0
@@ -179,16 +179,16 @@ def test_new_leader_begins_new_segments_in_captured_election(captures: Path) -> 
     assert (series.values > 0).all()
 
 
-def test_node_without_quorum_raises_its_term_and_proves_nothing_about_its_peers(captures: Path) -> None:
+def test_node_without_quorum_leaves_peers_unknown(captures: Path) -> None:
     driver = ReducerDriver()
     for observation in captured(captures / "no_quorum_candidate_loop.jsonl"):
         if observation.received_ns < (START_S + 30) * NS:
             driver.see(observation)
-    reported = changes(driver)
+    change_events = changes(driver)
     # The push contained neither: the old role is known from before, the term from the next status.
-    assert reported[0] == ("state_change", StateChange("Follower", "Candidate", 4))
-    assert [body for name, body in reported if name == "term_change"][:2] == [TermChange(1, 4), TermChange(4, 7)]
-    assert "node_unreachable" not in [name for name, _body in reported]
+    assert change_events[0] == ("state_change", StateChange("Follower", "Candidate", 4))
+    assert [body for name, body in change_events if name == "term_change"][:2] == [TermChange(1, 4), TermChange(4, 7)]
+    assert "node_unreachable" not in [name for name, _body in change_events]
     assert driver.state.health.leader is None
     assert driver.state.leaderships == ()
     # The others may have elected a leader without it.
@@ -206,25 +206,25 @@ def peer_changes(driver: ReducerDriver) -> list[tuple[str, str, bool]]:
 
 def test_each_peer_change_is_one_event(captures: Path) -> None:
     observations = captured(captures / "peer_added_removed.jsonl")
-    first_status = next(seen.text for seen in observations if '"status"' in seen.text)
-    pushed = ReducerDriver()
-    unpushed = ReducerDriver()
+    first_status = next(item.text for item in observations if '"status"' in item.text)
+    push_driver = ReducerDriver()
+    status_driver = ReducerDriver()
     for observation in observations:
-        pushed.see(observation)
+        push_driver.see(observation)
         if '"peer_change"' not in observation.text:
-            unpushed.see(observation)
-    assert peer_changes(pushed) == [("added", "node-4", False)]
-    assert peer_changes(unpushed) == [("added", "node-4", True)]
-    derived = next(event for event in unpushed.events if event.type == "peer_change")
-    assert derived.body == PeerChange("node-4", "added", "127.0.0.1:17003")
-    for driver in (pushed, unpushed):
+            status_driver.see(observation)
+    assert peer_changes(push_driver) == [("added", "node-4", False)]
+    assert peer_changes(status_driver) == [("added", "node-4", True)]
+    inferred_event = next(event for event in status_driver.events if event.type == "peer_change")
+    assert inferred_event.body == PeerChange("node-4", "added", "127.0.0.1:17003")
+    for driver in (push_driver, status_driver):
         # The capture ends with the fourth peer. The leader's old list removes it again.
         driver.text("gateway:8443", first_status)
         assert peer_changes(driver)[1:] == [("removed", "node-4", True)]
         assert list(driver.state.nodes) == ["node-1", "node-2", "node-3"]
 
 
-def test_leader_reports_lag_latency_and_reachability_of_its_peers(captures: Path) -> None:
+def test_leader_reports_peer_statistics(captures: Path) -> None:
     driver = played(captures / "steady_leader_60s_query.jsonl")
     peers = [node for node in driver.state.nodes.values() if node.id != driver.state.health.leader]
     assert len(peers) == 2
@@ -236,30 +236,35 @@ def test_leader_reports_lag_latency_and_reachability_of_its_peers(captures: Path
     assert driver.state.term == driver.state.leaderships[-1].term
 
 
-def test_push_completes_a_snapshot_that_was_inferred_from_a_status(captures: Path) -> None:
+def test_push_completes_inferred_snapshot(captures: Path) -> None:
     observations = captured(captures / "snapshot.jsonl")
     driver = ReducerDriver()
-    found: list[Event] = []
+    snapshot_events: list[Event] = []
     for observation in observations:
-        found += [event for event in driver.see(observation) if event.type == "snapshot" and event.node == "node-2"]
-    _none_yet, derived, completed = found
-    assert derived.is_derived is True
-    assert derived.completes is None
-    assert isinstance(derived.body, Snapshot)
-    assert derived.body.index == 2063
-    assert derived.body.duration_ms is None
-    assert [reported.received_ns for reported in derived.evidence] == [derived.after_ns, derived.at_ns]
-    assert completed.completes is derived
-    assert completed.is_derived is False
-    assert completed.at_ns == derived.at_ns
-    assert completed.after_ns == derived.after_ns
-    assert isinstance(completed.body, Snapshot)
-    assert completed.body.duration_ms == 1
+        snapshot_events += [
+            event for event in driver.see(observation) if event.type == "snapshot" and event.node == "node-2"
+        ]
+    _none_yet, inferred_event, completed_event = snapshot_events
+    assert inferred_event.is_derived is True
+    assert inferred_event.completes is None
+    assert isinstance(inferred_event.body, Snapshot)
+    assert inferred_event.body.index == 2063
+    assert inferred_event.body.duration_ms is None
+    assert [evidence.received_ns for evidence in inferred_event.evidence] == [
+        inferred_event.after_ns,
+        inferred_event.at_ns,
+    ]
+    assert completed_event.completes is inferred_event
+    assert completed_event.is_derived is False
+    assert completed_event.at_ns == inferred_event.at_ns
+    assert completed_event.after_ns == inferred_event.after_ns
+    assert isinstance(completed_event.body, Snapshot)
+    assert completed_event.body.duration_ms == 1
     assert [event.type for event in driver.events].count("snapshot") == 2
 
 
 @pytest.mark.slow
-def test_folding_a_capture_is_deterministic(captures: Path) -> None:
+def test_capture_replay_is_deterministic(captures: Path) -> None:
     files = sorted(captures.glob("*.jsonl"))
     assert files
     for path in files:
@@ -267,7 +272,7 @@ def test_folding_a_capture_is_deterministic(captures: Path) -> None:
         state = ClusterState()
         events: list[Event] = []
         for observation in driver.observations:
-            state, more = apply_observation(state, observation)
-            keep(events, more)
+            state, new_events = apply_observation(state, observation)
+            keep(events, new_events)
         assert state == driver.state
         assert events == driver.events

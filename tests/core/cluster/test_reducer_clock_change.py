@@ -1,4 +1,4 @@
-"""The state after this machine's clock was corrected."""
+"""Tests for adjusting the state after a system clock change."""
 
 from pathlib import Path
 
@@ -22,9 +22,9 @@ def replay_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore
     book = SeriesStore()
     for observation in seen(capture):
         before = state
-        dated = replace(observation, received_ns=observation.received_ns + by_ns)
-        state, _events = apply_observation(before, dated)
-        add_samples(book, before, state, dated)
+        shifted_observation = replace(observation, received_ns=observation.received_ns + by_ns)
+        state, _events = apply_observation(before, shifted_observation)
+        add_samples(book, before, state, shifted_observation)
     return state, book
 
 
@@ -32,9 +32,9 @@ def replay_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore
 @pytest.mark.parametrize("by_ns", [HOURS_NS, -HOURS_NS])
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_clock_shift_corrects_state_and_series(capture: Path, by_ns: int) -> None:
-    wrong, graphs = replay_capture(capture, 0)
+    skewed_state, graphs = replay_capture(capture, 0)
     right, right_graphs = replay_capture(capture, by_ns)
-    assert shifted(wrong, by_ns) == right
+    assert shifted(skewed_state, by_ns) == right
     graphs.shift(by_ns / NS)
     for (key, series), (right_key, right_series) in zip(graphs.items(), right_graphs.items(), strict=True):
         assert key == right_key

@@ -1,4 +1,4 @@
-"""A cluster that is set up again behind the same address inherits nothing from the old one."""
+"""Tests that a cluster recreated at the same address inherits no stale state."""
 
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Cause, Phase
@@ -58,10 +58,13 @@ def test_cluster_reset_is_one_event_for_all_nodes() -> None:
         events += types(driver.status(node, "Leader" if node == "node1" else "Follower", 1, 3))
         driver.wait(1)
     assert events.count("leader_change") == 1
-    assert [(led.leader, led.term) for led in driver.state.leaderships[-2:]] == [("node1", 5), ("node1", 1)]
+    assert [(leadership.leader, leadership.term) for leadership in driver.state.leaderships[-2:]] == [
+        ("node1", 5),
+        ("node1", 1),
+    ]
 
 
-def test_cluster_reset_is_detected_when_no_node_reports_the_old_term() -> None:
+def test_reset_detected_once_old_term_is_gone() -> None:
     driver = three_live()
     driver.beat(term=9, commit=1_000)
     for node in ("node1", "node2"):
@@ -127,7 +130,10 @@ def test_cluster_reset_keeps_past_leaderships() -> None:
     driver.wait(5)
     start_again(driver, "node1")
     driver.status("node1", "Follower", 1, 0, leader="")
-    assert [(led.leader, led.term) for led in driver.state.leaderships] == [("node1", 7), ("node2", 8)]
+    assert [(leadership.leader, leadership.term) for leadership in driver.state.leaderships] == [
+        ("node1", 7),
+        ("node2", 8),
+    ]
     assert driver.state.leaderships[-1].until_ns == lost_ns
 
 
@@ -159,7 +165,7 @@ def test_a_restarted_demo_gateway_serves_another_cluster() -> None:
     assert not driver.state.open_incidents
 
 
-def test_cluster_reset_to_term_0_without_indices_names_only_the_terms() -> None:
+def test_reset_without_indices_names_only_terms() -> None:
     driver = ReducerDriver("node1")
     for term in (7, 0):
         start_again(driver, "node1")

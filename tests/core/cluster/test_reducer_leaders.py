@@ -1,4 +1,4 @@
-"""The leader, past leaders, and the reasons for losing one."""
+"""Tests for tracking the leader, leadership history and leader loss."""
 
 import pytest
 
@@ -70,7 +70,7 @@ def test_deposed_leader_with_a_lower_term_is_ignored() -> None:
     assert driver.state.health.leader is None
 
 
-def test_isolated_candidate_with_a_high_term_does_not_depose_the_leader() -> None:
+def test_isolated_candidate_does_not_depose_leader() -> None:
     driver = three_live()
     events = driver.frame("node3", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 9})
     assert types(events) == ["state_change", "term_change"]
@@ -114,12 +114,12 @@ def test_leader_is_lost_if_no_node_knows_one() -> None:
     driver.beat(but=("node1",))
     driver.wait(1)
     assert types(driver.status("node2", leader="")) == []
-    (_, lost) = driver.status("node3", leader="")
-    assert lost.body == LeaderLost("node1", 1, NO_LEADER)
+    (_, leader_loss) = driver.status("node3", leader="")
+    assert leader_loss.body == LeaderLost("node1", 1, NO_LEADER)
 
 
 @pytest.mark.parametrize(("state", "term"), [("Follower", 2), ("Candidate", 1)])
-def test_leader_without_a_gateway_is_lost_if_the_others_have_none(state: str, term: int) -> None:
+def test_unmonitored_leader_lost_if_peers_report_none(state: str, term: int) -> None:
     driver = ReducerDriver("node2", "node3")
     driver.beat(but=("node1",))
     events = [*driver.status("node2", state, term, leader=""), *driver.status("node3", state, term, leader="")]

@@ -1,4 +1,4 @@
-"""Messages cannot make the state grow beyond its limits, and what is left out causes no events."""
+"""Tests that the state stays within its size limits and that discarded data causes no events."""
 
 import json
 
@@ -31,7 +31,7 @@ def spec_status(node: str, peers: list[str], commit: int = 1) -> dict[str, objec
 
 
 @pytest.mark.parametrize("is_real", [False, True])
-def test_status_with_too_many_members_is_counted_but_does_not_change_them(*, is_real: bool) -> None:
+def test_oversized_member_list_is_counted_and_ignored(*, is_real: bool) -> None:
     driver = ReducerDriver("node1")
     driver.frame("node1", "status", spec_status("node1", ["node2", "node3"]))
     data = real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)) if is_real else spec_status("node1", TOO_MANY, 2)

@@ -1,4 +1,4 @@
-"""If one address leads to changing nodes, a value belongs to the node that sent it, or to none."""
+"""Tests for attributing values to nodes behind a load balancer."""
 
 from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.model.observation import Cause, Phase

@@ -1,4 +1,4 @@
-"""What a new type of message needs beside its body: each test names a place that would otherwise be forgotten."""
+"""Check that each message type is registered everywhere it is needed."""
 
 import zlib
 
@@ -28,7 +28,7 @@ def test_each_topic_belongs_to_one_message_type() -> None:
     assert [topic for topic in Topic if len(bodies[topic]) != 1] == []
 
 
-def test_fold_version_is_raised_if_the_fields_of_the_state_change() -> None:
+def test_state_field_change_requires_fold_version_bump() -> None:
     modules = (state, member_report)
     structs = [
         kind for item in modules for kind in vars(item).values() if isinstance(kind, type) and issubclass(kind, Struct)

@@ -1,4 +1,4 @@
-"""The fold never raises an exception, and the role history agrees with the state at each time."""
+"""Property tests: the reducer never raises, and role history always matches the state."""
 
 import json
 import random
@@ -38,7 +38,7 @@ from tests.support.reducer_driver import NS
 
 @pytest.mark.slow
 @given(recordings())
-def test_fold_never_raises_an_exception(recording: list[Observation]) -> None:
+def test_reducer_never_raises(recording: list[Observation]) -> None:
     state, events = play(recording)
     log = EventLog(10)
     log.extend(events)
@@ -50,7 +50,7 @@ def test_fold_never_raises_an_exception(recording: list[Observation]) -> None:
     assert set(state.nodes) == state.members.keys()
     assert all(span.until_ns is not None for span in state.leaderships[:-1])
     for event in events:
-        at = [reported.received_ns for reported in event.evidence]
+        at = [evidence.received_ns for evidence in event.evidence]
         assert at == sorted(at)
 
 
@@ -77,23 +77,23 @@ def compare_roles(recording: list[Observation]) -> None:
     for spans in history.values():
         assert all(first.until_ns <= other.since_ns for first, other in pairwise(spans))
     for at_ns, roles in expected.items():
-        kept = {
+        active_spans = {
             name: span for name, spans in history.items() for span in spans if span.since_ns <= at_ns < span.until_ns
         }
         if at_ns in judged_again:
             continue
-        assert kept.keys() == roles.keys()
+        assert active_spans.keys() == roles.keys()
         for name, (role, reachability) in roles.items():
             # The seconds that it took to confirm a loss count as lost afterwards.
             later = LOST if reachability is Reachability.UNKNOWN else ()
-            assert kept[name].role is role
-            assert kept[name].reachability in {reachability, *later}
+            assert active_spans[name].role is role
+            assert active_spans[name].reachability in {reachability, *later}
 
 
 def recording_of_random_faults(seed: int) -> list[Observation]:
     """Return ten minutes of three gateways with stopped nodes, lost connections and lost messages."""
     rng = random.Random(seed)
-    seen: list[Observation] = []
+    observations: list[Observation] = []
     term = 1
     leader = "node1"
     commit = 0
@@ -102,7 +102,7 @@ def recording_of_random_faults(seed: int) -> list[Observation]:
     seqs = dict.fromkeys(MEMBERS[:3], 0)
     for second in range(600):
         now_ns = (1_800_000_000 + second) * NS
-        seen.append(tick(now_ns))
+        observations.append(tick(now_ns))
         if leader not in running and running:
             leader = rng.choice(sorted(running))
             term = term + 1
@@ -111,11 +111,11 @@ def recording_of_random_faults(seed: int) -> list[Observation]:
             if rng.random() < 0.01:
                 running.symmetric_difference_update({node})
             if rng.random() < 0.01:
-                lost = ConnectionChange(Phase.BACKOFF, Cause.SERVER_CLOSED)
-                seen.append(connection_observation(node, epochs[node], now_ns, lost))
+                disconnect = ConnectionChange(Phase.BACKOFF, Cause.SERVER_CLOSED)
+                observations.append(connection_observation(node, epochs[node], now_ns, disconnect))
                 epochs[node] += 1
                 live = ConnectionChange(Phase.LIVE)
-                seen.append(connection_observation(node, epochs[node], now_ns, live))
+                observations.append(connection_observation(node, epochs[node], now_ns, live))
             if second % 5 or rng.random() < 0.05:
                 continue
             body: dict[str, Any] = {"error": "Failed to retrieve cluster status", "node_stopped": True}
@@ -131,8 +131,8 @@ def recording_of_random_faults(seed: int) -> list[Observation]:
             kind = "status" if node in running else "error"
             message = {"type": kind, "data": body, "boot": "b", "prev": seqs[node], "seq": seqs[node] + 1}
             seqs[node] += 1 + (rng.random() < 0.02)
-            seen.append(Observation(node, epochs[node], now_ns, Kind.FRAME, json.dumps(message)))
-    return seen
+            observations.append(Observation(node, epochs[node], now_ns, Kind.FRAME, json.dumps(message)))
+    return observations
 
 
 @pytest.mark.slow

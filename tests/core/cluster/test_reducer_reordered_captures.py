@@ -1,4 +1,4 @@
-"""Messages of a Go gateway in another order, repeated or lost cause no false leader and no duplicate event."""
+"""Reducer tests with reordered, duplicated and dropped Go gateway messages."""
 
 import json
 from collections import Counter
@@ -22,20 +22,24 @@ PUSHED = frozenset({"state_change", "peer_change", "custom_metrics", "snapshot"}
 
 def leadership_claims(observations: list[Observation]) -> set[tuple[str, int]]:
     """Return each node that claimed leadership, with the term, from a status or from a push with a term."""
-    found: set[tuple[str, int]] = set()
+    claims: set[tuple[str, int]] = set()
     nodes: dict[str, str] = {}
-    messages = [(seen.observer, json.loads(seen.text)) for seen in observations if seen.kind is Kind.FRAME]
+    messages = [
+        (observation.observer, json.loads(observation.text))
+        for observation in observations
+        if observation.kind is Kind.FRAME
+    ]
     for observer, message in messages:
         node = (message.get("data") or {}).get("node")
         if isinstance(node, dict):
             nodes[observer] = node["id"]
             if node["state"] == "Leader":
-                found.add((node["id"], node["term"]))
+                claims.add((node["id"], node["term"]))
     for observer, message in messages:
         data = message.get("data") or {}
         if message["type"] == "state_change" and data["new_state"] == "Leader" and observer in nodes:
-            found.add((nodes[observer], data["term"]))
-    return found
+            claims.add((nodes[observer], data["term"]))
+    return claims
 
 
 @st.composite
@@ -43,24 +47,26 @@ def disorders(draw: st.DrawFn) -> tuple[str, list[Observation]]:
     """Return a capture whose messages were dropped, repeated and moved."""
     name = draw(st.sampled_from(NAMES))
     original = captured(CAPTURES / f"{name}.jsonl")
-    at = [number for number, seen in enumerate(original) if seen.kind is Kind.FRAME]
+    at = [number for number, observation in enumerate(original) if observation.kind is Kind.FRAME]
     if not at:
         return name, original
-    kept = draw(st.lists(st.sampled_from(at), max_size=2 * len(at)))
-    shuffled = list(original)
-    for place, number in zip(at, kept, strict=False):
+    kept_indices = draw(st.lists(st.sampled_from(at), max_size=2 * len(at)))
+    shuffled_observations = list(original)
+    for place, number in zip(at, kept_indices, strict=False):
         # Each message stays on its own connection.
-        shuffled[place] = replace(original[number], received_ns=original[place].received_ns)
-    gone = set(at[len(kept) :]) if draw(st.booleans()) else set()
-    return name, [seen for number, seen in enumerate(shuffled) if number not in gone]
+        shuffled_observations[place] = replace(original[number], received_ns=original[place].received_ns)
+    dropped_indices = set(at[len(kept_indices) :]) if draw(st.booleans()) else set()
+    return name, [
+        observation for number, observation in enumerate(shuffled_observations) if number not in dropped_indices
+    ]
 
 
 @pytest.mark.fuzz
 @given(disorders())
-def test_disorder_and_loss_cause_no_false_leader_or_duplicate_event(
-    reported: tuple[str, list[Observation]],
+def test_reordering_causes_no_false_leader_or_duplicate(
+    capture: tuple[str, list[Observation]],
 ) -> None:
-    _name, observations = reported
+    _name, observations = capture
     driver = ReducerDriver()
     for observation in observations:
         driver.see(observation)
@@ -68,15 +74,15 @@ def test_disorder_and_loss_cause_no_false_leader_or_duplicate_event(
     for event in driver.events:
         if isinstance(event.body, LeaderChange):
             assert (event.body.new_leader, event.body.term) in true
-    assert all((led.leader, led.term) in true for led in driver.state.leaderships)
+    assert all((leadership.leader, leadership.term) in true for leadership in driver.state.leaderships)
     _assert_no_duplicates(driver.events)
 
 
 def _assert_no_duplicates(events: list[Event]) -> None:
-    pushed = Counter(
+    push_counts = Counter(
         (event.observer, event.observation.text) for event in events if event.type in PUSHED and not event.is_derived
     )
-    assert not [text for text, count in pushed.items() if count > 1]
+    assert not [text for text, count in push_counts.items() if count > 1]
     changes = Counter(
         (event.type, event.node, repr(event.body)) for event in events if event.type in {"leader_change", "term_change"}
     )
@@ -99,7 +105,7 @@ def test_election_reports_can_arrive_in_any_order(order: list[int]) -> None:
         driver.wait(1)
         driver.real_status(observer, state, term, node=node)
         assert driver.state.health.leader in {None, "node1", "node2"}
-    led = [(span.leader, span.term) for span in driver.state.leaderships]
-    assert len(led) == len(set(led))
-    assert all(leader == ("node1" if term == 1 else "node2") for leader, term in led)
+    leaderships = [(span.leader, span.term) for span in driver.state.leaderships]
+    assert len(leaderships) == len(set(leaderships))
+    assert all(leader == ("node1" if term == 1 else "node2") for leader, term in leaderships)
     assert driver.state.term == 2

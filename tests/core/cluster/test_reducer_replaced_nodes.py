@@ -1,4 +1,4 @@
-"""The connection to a removed node does not count, in the run that saw the removal and in all later ones."""
+"""Tests that connections to removed nodes are ignored in the current run and in later runs."""
 
 import pytest
 
@@ -33,11 +33,11 @@ def switch_off(driver: ReducerDriver, *nodes: str) -> None:
 
 
 def restarted(last: ReducerDriver) -> ReducerDriver:
-    seen = last_seen_in(last.state)
-    assert seen is not None
+    last_seen = last_seen_in(last.state)
+    assert last_seen is not None
     driver = ReducerDriver()
     driver.now_ns = last.now_ns
-    driver.see(first_tick(driver.now_ns, seen))
+    driver.see(first_tick(driver.now_ns, last_seen))
     return driver
 
 
@@ -86,7 +86,7 @@ def test_old_list_of_a_removed_node_is_no_other_cluster() -> None:
 
 @pytest.mark.parametrize("is_restarted", [False, True])
 @pytest.mark.parametrize("are_off", [False, True])
-def test_watching_only_removed_nodes_is_a_gap_and_an_alert(is_restarted: bool, are_off: bool) -> None:
+def test_monitoring_only_removed_nodes_is_gap_and_alert(is_restarted: bool, are_off: bool) -> None:
     driver = replaced(watches_new=False)
     if is_restarted:
         driver = restarted(driver)

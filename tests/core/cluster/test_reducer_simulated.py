@@ -1,4 +1,4 @@
-"""Gateways mark the messages of a simulated cluster, so that the window can label invented data."""
+"""Tests for the message flag that lets the GUI label simulated data."""
 
 from helios_gateway.websocket.envelopes import Envelopes
 from tests.support.reducer_driver import ReducerDriver

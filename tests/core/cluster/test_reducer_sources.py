@@ -1,4 +1,4 @@
-"""What the fold does for every source, shown with one that reports whatever a test gives it."""
+"""Tests for source-independent reducer behaviour, using a stub source."""
 
 from collections.abc import Sequence
 
@@ -51,11 +51,15 @@ def read(
 def driver(monkeypatch: pytest.MonkeyPatch) -> ReducerDriver:
     reader = Reader(Memory, Capabilities(is_own_process=True, lists_servers=True, has_topics=False), read)
     monkeypatch.setitem(READERS, "plain", reader)
-    made = ReducerDriver()
+    reducer_driver = ReducerDriver()
     for member in MEMBERS:
-        made.see(connection_observation(member.address, 0, made.now_ns, ConnectionChange(Phase.LIVE, source="plain")))
-    made.text("a:1", "a orders", Kind.REST)
-    return made
+        reducer_driver.see(
+            connection_observation(
+                member.address, 0, reducer_driver.now_ns, ConnectionChange(Phase.LIVE, source="plain")
+            )
+        )
+    reducer_driver.text("a:1", "a orders", Kind.REST)
+    return reducer_driver
 
 
 def test_member_that_never_responded_is_known_by_its_address(driver: ReducerDriver) -> None:
@@ -63,7 +67,7 @@ def test_member_that_never_responded_is_known_by_its_address(driver: ReducerDriv
     assert [observer.freshness.is_stale for observer in driver.state.observers.values()] == [False, True, True]
 
 
-def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(driver: ReducerDriver) -> None:
+def test_foreign_server_ignored_until_it_joins(driver: ReducerDriver) -> None:
     driver.text("b:1", "x billing", Kind.REST)
     driver.text("a:1", "a orders", Kind.REST)
     other = driver.observer("b:1")
@@ -76,8 +80,11 @@ def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(drive
     assert driver.observer("b:1").freshness.is_stale is False
 
 
-def test_checkpoint_restores_the_memory_with_the_type_of_its_source(driver: ReducerDriver) -> None:
+def test_checkpoint_restores_typed_source_memory(driver: ReducerDriver) -> None:
     assert restore(store(driver.state)).observers["a:1"].memory == Memory(("a orders",))
-    for wrong in (replace(driver.observer("a:1"), source="gone"), replace(driver.observer("a:1"), memory={"texts": 1})):
+    for invalid_observer in (
+        replace(driver.observer("a:1"), source="gone"),
+        replace(driver.observer("a:1"), memory={"texts": 1}),
+    ):
         with pytest.raises(CheckpointError):
-            restore(store(replace(driver.state, observers={"a:1": wrong})))
+            restore(store(replace(driver.state, observers={"a:1": invalid_observer})))

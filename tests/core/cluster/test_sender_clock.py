@@ -1,4 +1,4 @@
-"""The time between two messages by the sender's clock is close to the true one."""
+"""Tests for measuring message intervals with the sender's clock."""
 
 from collections.abc import Iterable
 from itertools import pairwise
@@ -22,7 +22,7 @@ def intervals_s(timestamps_s: Iterable[float], arrivals_s: Iterable[float], digi
 
 
 @pytest.mark.parametrize("digits", [0, 6])
-def test_clock_that_stands_still_and_goes_on_is_no_delay(digits: int) -> None:
+def test_paused_clock_is_not_delay(digits: int) -> None:
     assert intervals_s([0, 5, 5, 5, 5, 10, 15], range(0, 35, 5), digits) == pytest.approx([5] * 6)
 
 

@@ -1,4 +1,4 @@
-"""A single gateway that sends only what the guide describes, and some of it only once."""
+"""Tests for a single gateway that sends only the documented messages, some of them only once."""
 
 from collections.abc import Callable
 from typing import Any
@@ -33,35 +33,35 @@ from tests.support.spec_server import EXAMPLES
     ],
 )
 def test_headline_begins_with_what_is_known(fields: dict[str, Any], headline: str, detail: str) -> None:
-    guide = Guide(**fields)
-    guide.frame(GATEWAY, "status", guide.data | {"commit_index": 2000, "last_applied": 2000})
-    guide.tick()
-    health = guide.state.health
+    driver = Guide(**fields)
+    driver.frame(GATEWAY, "status", driver.data | {"commit_index": 2000, "last_applied": 2000})
+    driver.tick()
+    health = driver.state.health
     assert health.level == Health.UNKNOWN
     assert health.headline == headline
     assert health.detail == detail
-    assert headline_since_ns(guide.state, health) is None
+    assert headline_since_ns(driver.state, health) is None
 
 
 def test_error_is_an_event_and_changes_nothing() -> None:
-    guide = Guide()
-    guide.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
-    before = guide.observer(GATEWAY).report
-    assert types(guide.frame(GATEWAY, "error", EXAMPLES["error"])) == ["error"]
-    assert guide.observer(GATEWAY).report is before
-    guide.run(60)
-    assert not guide.state.recent_findings
-    assert guide.node("node1").uptime_ns == 88_200 * NS
+    driver = Guide()
+    driver.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
+    before = driver.observer(GATEWAY).report
+    assert types(driver.frame(GATEWAY, "error", EXAMPLES["error"])) == ["error"]
+    assert driver.observer(GATEWAY).report is before
+    driver.run(60)
+    assert not driver.state.recent_findings
+    assert driver.node("node1").uptime_ns == 88_200 * NS
 
 
 def test_latency_is_valid_until_the_next_message() -> None:
-    guide = Guide()
-    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
-    first_s = guide.now_ns / NS
-    guide.run(60)
+    driver = Guide()
+    driver.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    first_s = driver.now_ns / NS
+    driver.run(60)
     vote = {"count": 2, "avg_value_ms": 7, "min_value_ms": 6, "max_value_ms": 8}
-    guide.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote}})
-    guide.run(60)
+    driver.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote}})
+    driver.run(60)
     expected: list[tuple[str, Stat, float, float]] = [
         ("append_entries", "avg", 2.5, first_s),
         ("append_entries", "min", 1, first_s),
@@ -69,72 +69,74 @@ def test_latency_is_valid_until_the_next_message() -> None:
         ("request_vote", "avg", 7, first_s + 60),
     ]
     for rpc, stat, value_ms, last_s in expected:
-        series = guide.latency(rpc, stat)
+        series = driver.latency(rpc, stat)
         assert series.values.tolist() == [value_ms]
         assert series.last_s == last_s
         assert series.is_lasting is True
         assert not len(series.breaks_s)
 
 
-def step_down(guide: Guide) -> None:
-    guide.now_ns += NS // 2
-    guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
+def step_down(driver: Guide) -> None:
+    driver.now_ns += NS // 2
+    driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
 
 
 @pytest.mark.parametrize(
     ("end", "kinds"), [(reconnect, "rpc_range gauge"), (restart, "rpc_range gauge"), (step_down, "rpc_range")]
 )
 def test_value_ends_with_its_connection_process_or_role(end: Callable[[Guide], None], kinds: str) -> None:
-    guide = Guide()
-    guide.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
-    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
-    guide.frame(GATEWAY, "custom_metrics", {"queue": {"type": "gauge", "value": 3}})
-    guide.run(20)
-    ended_s = guide.now_ns / NS
-    end(guide)
-    guide.run(60)
-    states = guide.series.of_kinds("gauge", "rpc_range")
+    driver = Guide()
+    driver.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
+    driver.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    driver.frame(GATEWAY, "custom_metrics", {"queue": {"type": "gauge", "value": 3}})
+    driver.run(20)
+    ended_s = driver.now_ns / NS
+    end(driver)
+    driver.run(60)
+    states = driver.series.of_kinds("gauge", "rpc_range")
     assert all(value_at(series, ended_s - 1) for _key, series in states)
     assert {key.kind for key, series in states if not value_at(series, ended_s + 10)} == set(kinds.split())
 
 
-def test_metric_that_later_messages_lack_keeps_its_time_and_is_not_continued() -> None:
-    guide = Guide()
+def test_omitted_metric_keeps_timestamp_and_ends_series() -> None:
+    driver = Guide()
     queue = {"queue": {"type": "gauge", "value": 3}}
-    guide.frame(GATEWAY, "custom_metrics", queue | {"idle": {"type": "gauge", "value": 1}} | EXAMPLES["custom_metrics"])
-    sent_ns = guide.now_ns
+    driver.frame(
+        GATEWAY, "custom_metrics", queue | {"idle": {"type": "gauge", "value": 1}} | EXAMPLES["custom_metrics"]
+    )
+    sent_ns = driver.now_ns
     for _period in range(12):
-        guide.run(5)
-        guide.frame(GATEWAY, "custom_metrics", queue)
-    assert guide.observer(GATEWAY).report.lacking_metrics_ns == {"idle": sent_ns, "request_count": sent_ns}
-    metrics = guide.series.of_kinds("gauge", "counter")
-    ended = {key.name for key, series in metrics if series.last_s <= sent_ns / NS + 5}
-    assert ended == {"idle", "request_count"}
+        driver.run(5)
+        driver.frame(GATEWAY, "custom_metrics", queue)
+    assert driver.observer(GATEWAY).report.lacking_metrics_ns == {"idle": sent_ns, "request_count": sent_ns}
+    metrics = driver.series.of_kinds("gauge", "counter")
+    ended_metrics = {key.name for key, series in metrics if series.last_s <= sent_ns / NS + 5}
+    assert ended_metrics == {"idle", "request_count"}
 
 
 @pytest.mark.parametrize("is_nested", [False, True])
-def test_histogram_with_only_count_and_sum_has_the_mean_between_two_messages(is_nested: bool) -> None:
-    guide = Guide()
+def test_count_and_sum_histogram_gives_interval_mean(is_nested: bool) -> None:
+    driver = Guide()
     for totals in (
         {"count": 10, "sum": 1.0},
         {"count": 12, "sum": 2.0},
         {"count": 12, "sum": 2.0},
         {"count": 1, "sum": 3},
     ):
-        guide.frame(
+        driver.frame(
             GATEWAY, "custom_metrics", {"wait": {"type": "histogram"} | ({"value": totals} if is_nested else totals)}
         )
-        guide.run(5)
-    assert [list(series.values) for key, series in guide.series.items() if key.kind == "mean"] == [[0.5]]
-    assert not guide.state.not_understood_text
+        driver.run(5)
+    assert [list(series.values) for key, series in driver.series.items() if key.kind == "mean"] == [[0.5]]
+    assert not driver.state.not_understood_text
 
 
 @pytest.mark.parametrize("count", [3, None])
 def test_gauge_keeps_its_value_beside_a_count(count: int | None) -> None:
-    guide = Guide()
-    guide.frame(GATEWAY, "custom_metrics", {"load": {"type": "gauge", "value": 7.5, "count": count}})
-    guide.run(5)
-    assert [set(series.values) for key, series in guide.series.items() if key.kind == "gauge"] == [{7.5}]
+    driver = Guide()
+    driver.frame(GATEWAY, "custom_metrics", {"load": {"type": "gauge", "value": 7.5, "count": count}})
+    driver.run(5)
+    assert [set(series.values) for key, series in driver.series.items() if key.kind == "gauge"] == [{7.5}]
 
 
 def gauge(code: str) -> dict[str, object]:
@@ -150,13 +152,13 @@ def gauge(code: str) -> dict[str, object]:
         [{"open": [gauge(str(code)) | {"labels": {"code": code}} for code in (200, 500)]}],
     ],
 )
-def test_metrics_that_differ_only_in_labels_have_their_own_series(messages: list[object]) -> None:
-    guide = Guide()
+def test_each_label_set_has_own_series(messages: list[object]) -> None:
+    driver = Guide()
     for _period in range(3):
         for message in messages:
-            guide.frame(GATEWAY, "custom_metrics", message)
-        guide.run(5)
-    values = {key.name: set(series.values) for key, series in guide.series.items() if key.kind == "gauge"}
+            driver.frame(GATEWAY, "custom_metrics", message)
+        driver.run(5)
+    values = {key.name: set(series.values) for key, series in driver.series.items() if key.kind == "gauge"}
     assert values == {'open{code="200"}': {200}, 'open{code="500"}': {500}}
 
 
@@ -165,54 +167,54 @@ def test_metrics_that_differ_only_in_labels_have_their_own_series(messages: list
 def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -> None:
     leader = {"state": "Leader", "leader": "node1"}
     follower = {"state": "Follower", "leader": "node2"}
-    guide = Guide(**(leader if was_leader else follower))
-    guide.events.clear()
-    reconnect(guide, gap_s)
-    guide.data |= (follower if was_leader else leader) | {"term": 6}
-    guide.run(10)
-    changes = [event for event in guide.events if event.type.endswith("_change")]
+    driver = Guide(**(leader if was_leader else follower))
+    driver.events.clear()
+    reconnect(driver, gap_s)
+    driver.data |= (follower if was_leader else leader) | {"term": 6}
+    driver.run(10)
+    changes = [event for event in driver.events if event.type.endswith("_change")]
     assert set(types(changes)) == {"state_change", "term_change", "leader_change"}
     assert all(change_sentence(event)[1].endswith("(by this time)") for event in changes)
-    assert guide.state.health.leader_since_ns is None
+    assert driver.state.health.leader_since_ns is None
 
 
 def test_election_between_two_statuses_keeps_its_time() -> None:
-    guide = Guide()
-    step_down(guide)
-    guide.run(10)
-    assert "leader_change" in types(guide.events)
-    assert not any(event.follows_gap for event in guide.events)
+    driver = Guide()
+    step_down(driver)
+    driver.run(10)
+    assert "leader_change" in types(driver.events)
+    assert not any(event.follows_gap for event in driver.events)
 
 
 def test_unknown_health_lasts_from_when_the_node_was_last_seen() -> None:
-    guide = Guide()
-    guide.run(60)
-    silent_ns = guide.now_ns
-    guide.wait(20)
-    assert guide.state.health.headline == "Unknown"
-    assert silent_ns <= (headline_since_ns(guide.state, guide.state.health) or 0) <= silent_ns + 5 * NS
+    driver = Guide()
+    driver.run(60)
+    silent_ns = driver.now_ns
+    driver.wait(20)
+    assert driver.state.health.headline == "Unknown"
+    assert silent_ns <= (headline_since_ns(driver.state, driver.state.health) or 0) <= silent_ns + 5 * NS
 
 
 def test_membership_changes_are_named_in_the_order_of_time() -> None:
-    guide = Guide()
+    driver = Guide()
     for kind, peers in (("added", ["node2", "node3", "node4"]), ("removed", ["node2", "node3"])):
-        guide.frame(GATEWAY, "peer_change", {"event_type": kind, "peer_id": "node4"})
-        guide.data["peers"] = peers
-        guide.run(5)
-    assert "(node4 added, node4 removed)" in guide.state.open_incidents[0].sentence
+        driver.frame(GATEWAY, "peer_change", {"event_type": kind, "peer_id": "node4"})
+        driver.data["peers"] = peers
+        driver.run(5)
+    assert "(node4 added, node4 removed)" in driver.state.open_incidents[0].sentence
 
 
 @pytest.mark.parametrize("empty", [{"peers": []}, {"peers": None}, {}])
-def test_removed_peer_stays_removed_however_go_writes_an_empty_list(empty: dict[str, Any]) -> None:
-    guide = Guide(peers=["node2"])
-    guide.frame(GATEWAY, "peer_change", {"event_type": "removed", "peer_id": "node2"})
-    del guide.data["peers"]
-    guide.data |= empty
-    guide.run(60)
-    assert list(guide.state.members) == ["node1"]
+def test_peer_stays_removed_for_any_empty_list_encoding(empty: dict[str, Any]) -> None:
+    driver = Guide(peers=["node2"])
+    driver.frame(GATEWAY, "peer_change", {"event_type": "removed", "peer_id": "node2"})
+    del driver.data["peers"]
+    driver.data |= empty
+    driver.run(60)
+    assert list(driver.state.members) == ["node1"]
 
 
-def test_node_that_never_lists_peers_is_shown_but_not_called_healthy() -> None:
+def test_node_without_peer_list_is_shown_but_not_healthy() -> None:
     driver = ReducerDriver(GATEWAY)
     for _period in range(3):
         driver.frame(GATEWAY, "status", {key: value for key, value in EXAMPLES["status"].items() if key != "peers"})
@@ -232,18 +234,18 @@ def test_node_that_never_lists_peers_is_shown_but_not_called_healthy() -> None:
     ],
 )
 def test_null_deletes_a_metric_and_empty_data_deletes_none(deletion: object) -> None:
-    guide = Guide()
-    guide.frame(GATEWAY, "custom_metrics", EXAMPLES["custom_metrics"])
-    assert types(guide.frame(GATEWAY, "custom_metrics", deletion)) == ["custom_metrics"]
-    metrics = guide.observer(GATEWAY).report.metrics
+    driver = Guide()
+    driver.frame(GATEWAY, "custom_metrics", EXAMPLES["custom_metrics"])
+    assert types(driver.frame(GATEWAY, "custom_metrics", deletion)) == ["custom_metrics"]
+    metrics = driver.observer(GATEWAY).report.metrics
     assert metrics is not None
     assert list(metrics.value.metrics) == ([] if deletion else ["request_count"])
 
 
 def test_topics_that_stay_silent_are_not_requested_over_rest() -> None:
-    guide = Guide()
-    guide.run(120)
-    assert not messages_to_poll(guide.state, guide.observer(GATEWAY), guide.now_ns)
+    driver = Guide()
+    driver.run(120)
+    assert not messages_to_poll(driver.state, driver.observer(GATEWAY), driver.now_ns)
 
 
 def test_messages_before_the_first_status_are_drawn() -> None:
@@ -254,9 +256,9 @@ def test_messages_before_the_first_status_are_drawn() -> None:
 
 
 def test_commit_rate_continues_after_the_node_steps_down() -> None:
-    guide = Guide()
-    guide.run(10)
-    guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
-    guide.run(30)
-    (series,) = (series for key, series in guide.series.items() if key.kind == "commit_rate")
-    assert series.last_s == guide.now_ns / NS - 5
+    driver = Guide()
+    driver.run(10)
+    driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
+    driver.run(30)
+    (series,) = (series for key, series in driver.series.items() if key.kind == "commit_rate")
+    assert series.last_s == driver.now_ns / NS - 5

@@ -1,4 +1,4 @@
-"""The status period belongs to the source: how old a report may be follows from it."""
+"""Tests for report expiry based on the source's status period."""
 
 import pytest
 from msgspec.structs import replace
@@ -20,7 +20,7 @@ def connected(period_s: int) -> ReducerDriver:
 
 
 @pytest.mark.parametrize(("period_s", "valid_s"), [(5, 7), (1, 3), (30, 32)])
-def test_report_is_evidence_for_one_status_period_and_two_seconds(period_s: int, valid_s: int) -> None:
+def test_report_expires_after_period_plus_two_seconds(period_s: int, valid_s: int) -> None:
     driver = connected(period_s)
     driver.wait(valid_s)
     assert assess(driver.state).level is Health.HEALTHY
@@ -35,7 +35,7 @@ def test_status_timeout_after_two_status_periods_and_a_second(period_s: int, sta
     assert types(driver.wait(1)).count("status_timeout") == len(THREE)
 
 
-def test_observer_has_the_capabilities_of_the_source_that_it_announced() -> None:
+def test_observer_has_capabilities_of_its_source() -> None:
     driver = ReducerDriver()
     for source, server in (("no such source", "server"), ("etcd", "member"), ("", "member")):
         driver.see(connection_observation("node1", 1, driver.now_ns, ConnectionChange(Phase.LIVE, source=source)))

@@ -1,4 +1,4 @@
-"""Events as JSON: the documented keys for any protocol, and no received value is lost."""
+"""Tests that event JSON uses the documented keys and preserves every received value."""
 
 import json
 from pathlib import Path
@@ -103,10 +103,10 @@ def test_status_of_a_go_gateway_has_documented_keys_and_extra(captures: Path) ->
         "leader": "node-3",
         "peers": ["node-1", "node-2"],
     }
-    received = json.loads(frames[0])["data"]
-    assert record["extra"]["peers"] == received["peers"]
-    assert record["extra"]["indices"] == received["indices"]
-    assert record["extra"]["uptime_stats"] == received["uptime_stats"]
+    payload = json.loads(frames[0])["data"]
+    assert record["extra"]["peers"] == payload["peers"]
+    assert record["extra"]["indices"] == payload["indices"]
+    assert record["extra"]["uptime_stats"] == payload["uptime_stats"]
     assert record["timestamp"] == "2026-11-23T08:20:50.30700922Z"
 
 
@@ -122,9 +122,9 @@ def test_every_captured_value_is_in_the_record(captures: Path) -> None:
         if event.is_derived:
             continue
         record = event_record(event)
-        received = leaves(json.loads(event.observation.text).get("data"))
-        kept = leaves(record["data"]) | leaves(record.get("extra"))
-        assert received - kept - {"", None} == set(), event.observation.text
+        received_values = leaves(json.loads(event.observation.text).get("data"))
+        exported_values = leaves(record["data"]) | leaves(record.get("extra"))
+        assert received_values - exported_values - {"", None} == set(), event.observation.text
 
 
 def leaves(value: Any) -> set[Any]:
@@ -146,15 +146,15 @@ def test_missing_values_are_null() -> None:
         "leader": None,
         "peers": None,
     }
-    forced = {"type": "state_change", "data": {"old_state": "", "new_state": "Leader", "term": 0}}
-    assert record_of(events_from(forced), "state_change")["data"] == {
+    forced_change = {"type": "state_change", "data": {"old_state": "", "new_state": "Leader", "term": 0}}
+    assert record_of(events_from(forced_change), "state_change")["data"] == {
         "old_state": None,
         "new_state": "Leader",
         "term": None,
     }
 
 
-def test_timestamp_is_never_by_our_clock() -> None:
+def test_timestamp_never_uses_local_clock() -> None:
     record = record_of(events_from({"type": "pong"}), "pong")
     assert record["timestamp"] is None
     assert record["data"] is None

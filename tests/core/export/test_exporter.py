@@ -1,4 +1,4 @@
-"""Exported files: their content, and that they are complete or not written at all."""
+"""Tests for export file contents and atomic writes."""
 
 import csv
 import errno
@@ -40,18 +40,20 @@ def write(
     event_filter: EventFilter = NO_START,
 ) -> int:
     source = events if isinstance(events, EventSource) else EventSource(None, in_memory(events), "Demo", dropped=3)
-    wanted = ExportRequest(file_format, EXPORTED_NS, Query(filter=event_filter), zone)
-    return write_export(path, source, wanted, progress=progress).count
+    request = ExportRequest(file_format, EXPORTED_NS, Query(filter=event_filter), zone)
+    return write_export(path, source, request, progress=progress).count
 
 
 @pytest.fixture
-def many() -> list[Event]:
+def many_events() -> list[Event]:
     return events_from(*({"type": "error", "data": {"error": f"number {number}"}} for number in range(3 * BATCH)))
 
 
-def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -> None:
+def test_json_lines_begin_with_the_metadata(tmp_path: Path, many_events: list[Event]) -> None:
     path = tmp_path / "events.jsonl"
-    source = EventSource(None, in_memory(many[:250]), "Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3)
+    source = EventSource(
+        None, in_memory(many_events[:250]), "Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3
+    )
     event_filter = EventFilter(
         text="number", severities=frozenset({Severity.WARNING}), hidden_nodes=frozenset({"node2", "node1"})
     )
@@ -97,13 +99,13 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -
 
 
 @pytest.mark.parametrize("file_format", [Format.CSV, Format.LOG])
-def test_csv_and_log_have_only_the_events(tmp_path: Path, many: list[Event], file_format: Format) -> None:
+def test_csv_and_log_have_only_the_events(tmp_path: Path, many_events: list[Event], file_format: Format) -> None:
     path = tmp_path / f"out{file_format.suffix}"
-    write(path, many, file_format)
+    write(path, many_events, file_format)
     assert names_in(tmp_path) == [path.name]
     with path.open(newline="") as file:
         rows = list(csv.reader(file)) if file_format is Format.CSV else [[line] for line in file]
-    assert len(rows) == len(many) + (file_format is Format.CSV)
+    assert len(rows) == len(many_events) + (file_format is Format.CSV)
 
 
 @pytest.mark.parametrize("file_format", Format)
@@ -137,23 +139,23 @@ def test_frames_have_the_original_text(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
-def test_progress_rises_to_one(tmp_path: Path, many: list[Event], file_format: Format) -> None:
-    reported: list[float] = []
-    write(tmp_path / "out", many, file_format, progress=reported.append)
-    assert reported == sorted(reported)
-    assert len(reported) >= len(many) // BATCH
-    assert reported[-1] == 1.0
+def test_progress_rises_to_one(tmp_path: Path, many_events: list[Event], file_format: Format) -> None:
+    progress_values: list[float] = []
+    write(tmp_path / "out", many_events, file_format, progress=progress_values.append)
+    assert progress_values == sorted(progress_values)
+    assert len(progress_values) >= len(many_events) // BATCH
+    assert progress_values[-1] == 1.0
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
-def test_cancelled_export_leaves_the_old_file(tmp_path: Path, many: list[Event], file_format: Format) -> None:
+def test_cancelled_export_leaves_the_old_file(tmp_path: Path, many_events: list[Event], file_format: Format) -> None:
     path = tmp_path / "out"
     path.write_text("old")
-    reported: list[float] = []
-    with cancelled_if(lambda: bool(reported) and reported[-1] > 0.5), pytest.raises(ExportCancelled):
-        write(path, many, file_format, progress=reported.append)
-    assert 0.5 < reported[-1] < 1
+    progress_values: list[float] = []
+    with cancelled_if(lambda: bool(progress_values) and progress_values[-1] > 0.5), pytest.raises(ExportCancelled):
+        write(path, many_events, file_format, progress=progress_values.append)
+    assert 0.5 < progress_values[-1] < 1
     assert names_in(tmp_path) == ["out"]
     assert path.read_text("utf-8") == "old"
 
@@ -165,14 +167,14 @@ def test_source_that_is_not_a_recording_is_an_error(tmp_path: Path) -> None:
     assert names_in(tmp_path) == ["photo.helios"]
 
 
-def test_invalid_pattern_is_an_error(tmp_path: Path, many: list[Event]) -> None:
+def test_invalid_pattern_is_an_error(tmp_path: Path, many_events: list[Event]) -> None:
     with pytest.raises(ExportError, match="not a valid regular expression"):
-        write(tmp_path / "out", many, Format.EVENTS, event_filter=EventFilter(pattern="("))
+        write(tmp_path / "out", many_events, Format.EVENTS, event_filter=EventFilter(pattern="("))
 
 
-def test_time_range_is_applied_and_in_the_metadata(tmp_path: Path, many: list[Event]) -> None:
+def test_time_range_is_applied_and_in_the_metadata(tmp_path: Path, many_events: list[Event]) -> None:
     event_filter = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 12 * NS)
-    assert write(tmp_path / "out", many, Format.EVENTS, event_filter=event_filter) == 2
+    assert write(tmp_path / "out", many_events, Format.EVENTS, event_filter=event_filter) == 2
     head = json.loads((tmp_path / "out").read_text("utf-8").splitlines()[0])
     assert head["filter"]["since"] == "2024-01-15T10:30:10.123456789Z"
     assert head["range"]["to"] == "2024-01-15T10:30:11.123456789Z"
@@ -191,26 +193,26 @@ def small_disk() -> Iterator[None]:
 @pytest.mark.slow
 @pytest.mark.parametrize("file_format", Format)
 def test_full_disk_is_an_error_and_leaves_the_old_file(
-    tmp_path: Path, many: list[Event], file_format: Format, small_disk: None
+    tmp_path: Path, many_events: list[Event], file_format: Format, small_disk: None
 ) -> None:
     path = tmp_path / "out"
     path.write_text("old")
     with pytest.raises(ExportError, match="disk is full") as caught:
-        write(path, many, file_format)
+        write(path, many_events, file_format)
     assert str(path) in str(caught.value)
     assert names_in(tmp_path) == ["out"]
     assert path.read_text("utf-8") == "old"
 
 
 def test_disk_that_is_full_only_when_flushing_is_an_error(
-    tmp_path: Path, many: list[Event], monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, many_events: list[Event], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def fail(_descriptor: int) -> None:
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "fsync", fail)
     with pytest.raises(ExportError, match="disk is full"):
-        write(tmp_path / "out", many, Format.LOG)
+        write(tmp_path / "out", many_events, Format.LOG)
     assert names_in(tmp_path) == []
 
 
@@ -221,15 +223,15 @@ BAD_PATHS: list[tuple[Callable[[Path], Path], str]] = [
 ]
 
 
-@pytest.mark.parametrize(("make_path", "words"), BAD_PATHS, ids=["no folder", "a folder", "a device"])
+@pytest.mark.parametrize(("make_path", "message"), BAD_PATHS, ids=["no folder", "a folder", "a device"])
 def test_unwritable_path_is_an_error(
-    tmp_path: Path, many: list[Event], make_path: Callable[[Path], Path], words: str
+    tmp_path: Path, many_events: list[Event], make_path: Callable[[Path], Path], message: str
 ) -> None:
     path = make_path(tmp_path)
-    with pytest.raises(ExportError, match=words):
+    with pytest.raises(ExportError, match=message):
         check_writable(path)
-    with pytest.raises(ExportError, match=words):
-        write(path, many, Format.EVENTS)
+    with pytest.raises(ExportError, match=message):
+        write(path, many_events, Format.EVENTS)
 
 
 @posix_files
@@ -262,13 +264,13 @@ def test_check_writable_changes_nothing(tmp_path: Path) -> None:
 
 
 @posix_files
-def test_links_and_permissions_are_kept(tmp_path: Path, many: list[Event]) -> None:
+def test_links_and_permissions_are_kept(tmp_path: Path, many_events: list[Event]) -> None:
     real = tmp_path / "real"
     link = tmp_path / "link"
     real.write_text("old")
     real.chmod(0o640)
     link.symlink_to(real)
-    write(link, many, Format.EVENTS)
+    write(link, many_events, Format.EVENTS)
     assert link.is_symlink()
     assert real.read_text("utf-8").startswith('{"type":"meta"')
     assert real.stat().st_mode & 0o777 == 0o640

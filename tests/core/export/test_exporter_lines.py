@@ -1,4 +1,4 @@
-"""The line formats: JSON Lines, CSV that is safe to open in a spreadsheet, and the log of the documented Go client."""
+"""Tests for the line formats: JSON Lines, spreadsheet-safe CSV and the documented Go client's log."""
 
 import csv
 import io
@@ -77,12 +77,12 @@ def test_csv_cell_is_never_a_formula(start: str) -> None:
 
 @pytest.mark.parametrize("separator", ",;\t|")
 @pytest.mark.parametrize("before", [",", ";", "\t", "|", "\n", "\r", '";"', "; ", ";;"])
-def test_csv_has_no_formula_whichever_separator_the_spreadsheet_uses(separator: str, before: str) -> None:
+def test_csv_has_no_formula_with_any_separator(separator: str, before: str) -> None:
     text = "disk" + "".join(f"{before}{sign}1+2" for sign in "=+-@\uff1d")
     event = Event("error", 5, "", text, text, ServerError(text), Observation("o", 1, 5, Kind.FRAME, "x"))
     line = csv_line(event_row(0, event), event, UTC)
-    for written in (line, table_line(("Time", text), "\t")):
-        rows = csv.reader(io.StringIO(written, newline=""), delimiter=separator)
+    for output in (line, table_line(("Time", text), "\t")):
+        rows = csv.reader(io.StringIO(output, newline=""), delimiter=separator)
         assert [cell for row in rows for cell in row if cell.lstrip(' "').startswith(tuple("=+-@\uff1d"))] == []
     assert json.loads(row_of(line)["data"]) == {"error": text}
 
@@ -147,7 +147,7 @@ def test_markdown_escapes_markup_from_a_server() -> None:
     assert r"| a\| b | a\| b reported an error: !\[x\](y) \<b\> |" in line
 
 
-def test_subscription_is_about_the_cluster_and_not_about_a_server() -> None:
+def test_subscription_is_attributed_to_cluster() -> None:
     event = Event("subscription", 0, "", "node1", "", Gap("", "topic_off", 0, topic=Topic.LATENCY), tick(0))
     row = row_of(csv_line(event_row(0, event), event, UTC))
     assert row["node"] == "cluster"

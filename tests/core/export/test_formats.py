@@ -1,4 +1,4 @@
-"""Each format has the rows of the timeline: each once, oldest first, with their durations."""
+"""Tests that every export format contains each timeline row once, oldest first, with its duration."""
 
 import csv
 import json
@@ -37,15 +37,15 @@ def lines_of(recording: Path, file_format: Format, query: Query) -> list[str]:
     )
 
 
-def marks_in(lines: Sequence[str], words: Sequence[str]) -> list[str]:
-    return [word for line in lines for word in words if word in line]
+def marks_in(lines: Sequence[str], markers: Sequence[str]) -> list[str]:
+    return [word for line in lines for word in markers if word in line]
 
 
 @pytest.mark.slow
 @examples(25)
 @given(STREAMS)
-def test_each_message_that_is_not_periodic_is_in_each_format_once_and_in_order(stream: list[tuple[str, float]]) -> None:
-    observations, words = played(stream)
+def test_non_periodic_messages_exported_once_in_order(stream: list[tuple[str, float]]) -> None:
+    observations, markers = played(stream)
     with TemporaryDirectory() as folder, journal_of(observations, path := Path(folder, "a.journal")) as reader:
         lines = {file_format: lines_of(path, file_format, Query()) for file_format in Format}
         rows = rows_of(read_timeline(reader))
@@ -56,8 +56,8 @@ def test_each_message_that_is_not_periodic_is_in_each_format_once_and_in_order(s
         plain_numbers(group.row.text) for group in group_repeats(rows, UTC)
     ]
     assert [cells[4] for cells in csv.reader(lines[Format.CSV])] == sentences
-    for written in (*lines.values(), all_frames):
-        assert marks_in(written, words) == words
+    for output in (*lines.values(), all_frames):
+        assert marks_in(output, markers) == markers
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""An export says when and why its first gap began."""
+"""Tests for the warning about data gaps in an export."""
 
 import json
 from datetime import UTC
@@ -28,16 +28,16 @@ from tests.support.reports import real_recording, record
         ("disk\nfull", "disk full"),
     ],
 )
-def test_reason_is_one_line_in_words(reason: str, text: str) -> None:
+def test_reason_is_one_readable_line(reason: str, text: str) -> None:
     meta = ExportMetadata("Test", (), 0, unrecorded=(MissingSpan(NS, 2 * NS, reason),))
     assert gap_warning(meta, UTC) == f"The export has a gap at 1970-01-01 00:00:01 ({text})."
 
 
 def test_first_gap_is_the_earliest_in_which_data_is_missing() -> None:
-    replayed = Gap("n1", "disconnected", NS, 2 * NS, lost=0)
-    disconnected = Gap("n1", "disconnected", 3 * NS)
+    replayed_gap = Gap("n1", "disconnected", NS, 2 * NS, lost=0)
+    open_gap = Gap("n1", "disconnected", 3 * NS)
     meta = ExportMetadata(
-        "Test", (), 0, gaps=(replayed, disconnected), unrecorded=(MissingSpan(4 * NS, 5 * NS, DELETED),)
+        "Test", (), 0, gaps=(replayed_gap, open_gap), unrecorded=(MissingSpan(4 * NS, 5 * NS, DELETED),)
     )
     assert gap_warning(meta, UTC).startswith(
         "The export has 2 gaps, the first at 1970-01-01 00:00:03 (n1: no connection)."

@@ -1,4 +1,4 @@
-"""The last lines of `tail`, with the data quality of each gateway."""
+"""Tests for the per-gateway data quality summary in `tail` output and export metadata."""
 
 from pathlib import Path
 
@@ -36,11 +36,11 @@ def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> No
     driver.live("node1")
     driver.beat()
     driver.wait(60)
-    whole = tmp_path / "whole.helios"
+    full_path = tmp_path / "whole.helios"
     part = tmp_path / "part.helios"
-    record(whole, driver.observations)
-    save(whole, part, driver.now_ns, since_ns=driver.now_ns - 20 * NS)
-    for path, gaps in ((whole, 1), (part, 0)):
+    record(full_path, driver.observations)
+    save(full_path, part, driver.now_ns, since_ns=driver.now_ns - 20 * NS)
+    for path, gaps in ((full_path, 1), (part, 0)):
         with JournalReader(path) as reader:
             assert [len(state.gaps) for state in states_of(reader, EVERYTHING)] == [gaps]
 
@@ -51,7 +51,7 @@ def test_polled_member_has_neither_pushed_messages_nor_rest() -> None:
     assert "REST" not in line
 
 
-def test_every_count_is_in_the_line_and_is_added_up_over_sessions() -> None:
+def test_counts_are_listed_and_summed_over_sessions() -> None:
     counters = MessageCounters(unknown=3, partly_parsed=4, out_of_order=5, pushed=6, inferred=7)
     traffic = Traffic(messages=90, malformed=2, lost=8, counters=counters, clock_offset_ns=250_000_000)
     observer = ObserverState("a", capabilities=Capabilities(numbers_messages=True), traffic=traffic)
@@ -61,13 +61,13 @@ def test_every_count_is_in_the_line_and_is_added_up_over_sessions() -> None:
         "a: 90 messages, 8 dropped, 2 malformed, 3 of unknown type, 4 partially parsed, 5 out of order, 1 gap, "
         "6 notifications, 7 changes inferred, clock skew +250 ms"
     )
-    merged = merged_quality([state, state, ClusterState(observers={"a": ObserverState("a")})])["gateways"]["a"]
+    totals = merged_quality([state, state, ClusterState(observers={"a": ObserverState("a")})])["gateways"]["a"]
     expected = {"messages": 180, "lost": 16, "lost_estimated": None, "protocol": None, "clock_offset_ms": 250}
-    assert {key: merged[key] for key in expected} == expected
+    assert {key: totals[key] for key in expected} == expected
 
 
 def test_export_has_the_gaps_that_touch_its_range() -> None:
     gaps = tuple(Gap("a", "lost", *times) for times in ((1, 9), (5, 12), (6, None), (15, 30), (20, 30)))
     live = LiveUpdate([], 0, 0, 0, is_new_log=True, state=ClusterState(gaps=gaps), now_ns=40)
-    with EventSource(None, live).open(Query(filter=EventFilter(since_ns=10, until_ns=20))) as opened:
-        assert read_meta(opened, exported_at_ns=40).gaps == gaps[1:4]
+    with EventSource(None, live).open(Query(filter=EventFilter(since_ns=10, until_ns=20))) as reader:
+        assert read_meta(reader, exported_at_ns=40).gaps == gaps[1:4]

@@ -1,4 +1,4 @@
-"""The incident report of captured and simulated recordings, parsed as a browser does."""
+"""Tests for the HTML incident report, using captured and simulated recordings."""
 
 import re
 import sqlite3
@@ -55,15 +55,15 @@ def headings(page: Element) -> list[str]:
 
 
 @pytest.fixture(scope="module")
-def stopped(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+def stop_recording(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Record the capture in which the leader of a real cluster is stopped."""
-    seen = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
-    return record(tmp_path_factory.mktemp("stopped") / "stopped.helios", seen)
+    observations = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    return record(tmp_path_factory.mktemp("stopped") / "stopped.helios", observations)
 
 
 @pytest.mark.slow
-def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
-    page = report(stopped)
+def test_first_page_of_a_stopped_leader(stop_recording: Path) -> None:
+    page = report(stop_recording)
     assert headings(page) == [*SECTIONS, "Terms", *APPENDIX]
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
     assert page.one("h1").text == "node-1 was probably down for 26 s"
@@ -77,8 +77,8 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
 
 
 @pytest.mark.slow
-def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
-    page = report(stopped)
+def test_timeline_has_lanes_and_graphs(stop_recording: Path) -> None:
+    page = report(stop_recording)
     assert "leader, term 2, 08:00:00.200 to 08:00:01.558, 1.4\xa0s" in lanes(page)
     assert "probably down, 08:00:01.558 to 08:00:27.000" in lanes(page)
     assert "node-1, the leader, was probably down. 26\xa0s" in lanes(page)
@@ -106,8 +106,8 @@ def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: py
     assert any(bar.startswith("leader, term 1, 08:00:00.000 to 08:00:59.000") for bar in lanes(page))
 
 
-def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:
-    page = report(stopped)
+def test_report_is_self_contained_and_has_no_scripts(stop_recording: Path) -> None:
+    page = report(stop_recording)
     tags = {element.tag for element in page.all()}
     assert not tags & {"script", "link", "img", "iframe", "object", "embed", "base", "form", "image", "use"}
     ids = [element.attributes["id"] for element in page.all() if "id" in element.attributes]
@@ -129,8 +129,8 @@ def test_step_that_changes_etcd_is_a_link(tmp_path: Path) -> None:
     assert procedures.FREE_SPACE in [link.attributes["href"] for link in page.all("a")]
 
 
-def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
-    events = section(report(stopped), "Events and evidence").one("ol", class_="events").all("li")
+def test_event_has_its_interval_and_evidence(stop_recording: Path) -> None:
+    events = section(report(stop_recording), "Events and evidence").one("ol", class_="events").all("li")
     change = next(event for event in events if "became leader" in event.text)
     assert "became leader, term 3 inferred, up to 5.0 s earlier" in change.text
     before, after = (pre.text for pre in change.one("details").all("pre"))
@@ -139,9 +139,9 @@ def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
 
 
 @pytest.mark.slow
-def test_report_lists_the_rows_of_the_timeline(stopped: Path) -> None:
-    events = section(report(stopped), "Events and evidence").one("ol", class_="events").all("li")
-    with JournalReader(stopped) as reader:
+def test_report_lists_the_rows_of_the_timeline(stop_recording: Path) -> None:
+    events = section(report(stop_recording), "Events and evidence").one("ol", class_="events").all("li")
+    with JournalReader(stop_recording) as reader:
         rows = rows_of(read_timeline(reader))
     assert {"fault", "leader_change"} < {row.type for row in rows}
     assert [event.all("bdi")[2].text for event in events] == [" ".join(row.text.split()) for row in rows]
@@ -168,11 +168,13 @@ def test_no_lowest_value_is_claimed_if_data_is_missing(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> None:
     run = read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}")
-    seen = [
+    observations = [
         replace(item, text=re.sub(r'"(n\d)"', r'"\1.eu-west-1.compute.internal"', item.text)) for item in run.product
     ]
-    again = [replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in seen]
-    path = record(tmp_path / "two.helios", seen, again)
+    later_observations = [
+        replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in observations
+    ]
+    path = record(tmp_path / "two.helios", observations, later_observations)
     page = report(path)
     assert page.one("h1").text.endswith("(one of 2 incidents); no data for 8 min 49 s")
     title = re.compile("n3 had a slow disk.* n1 was down")
@@ -186,15 +188,15 @@ def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> No
 
 
 @pytest.mark.slow
-def test_time_zone(stopped: Path) -> None:
-    page = report(stopped, zone=ZoneInfo("Asia/Kolkata"))
+def test_time_zone(stop_recording: Path) -> None:
+    page = report(stop_recording, zone=ZoneInfo("Asia/Kolkata"))
     assert section(page, "What happened").all("time")[0].text == "13:30:01"
     assert page.one("p", class_="top").text.endswith("13:30:00 to 13:30:36 UTC+05:30")
     assert page.all("time")[0].attributes["datetime"] == "2027-01-15T13:30:01.558+05:30"
 
 
-def test_range_that_begins_within_an_incident(stopped: Path) -> None:
-    page = report(stopped, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
+def test_range_that_begins_within_an_incident(stop_recording: Path) -> None:
+    page = report(stop_recording, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
     assert page.one("header").classes() == {"degraded"}
     assert page.one("h1").text.startswith("node-1 was probably down")
     assert opening(page)["At the end"].startswith("Not resolved at 08:00:20.")
@@ -212,23 +214,25 @@ def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
     assert [element.text for element in page.all("bdi", class_="line")] == ["cluster"]
 
 
-def test_range_without_incidents_has_the_round_trips_to_the_followers(stopped: Path) -> None:
-    page = report(stopped, until_ns=(START_S + 6) * NS)
+def test_quiet_range_has_follower_round_trips(stop_recording: Path) -> None:
+    page = report(stop_recording, until_ns=(START_S + 6) * NS)
     assert [element.text for element in page.all("bdi", class_="line")][:2] == ["node-2", "node-3"]
 
 
 @pytest.mark.parametrize("minutes", [None, 15])
-def test_report_without_any_data(stopped: Path, tmp_path: Path, minutes: int | None) -> None:
+def test_report_without_any_data(stop_recording: Path, tmp_path: Path, minutes: int | None) -> None:
     if minutes is None:
         page = report(record(tmp_path / "empty.helios"))
     else:
-        page = report(stopped, since_ns=(START_S + 60 * minutes) * NS, until_ns=(START_S + 60 * minutes + 60) * NS)
+        page = report(
+            stop_recording, since_ns=(START_S + 60 * minutes) * NS, until_ns=(START_S + 60 * minutes + 60) * NS
+        )
     assert headings(page) == []
     assert page.one("h1").text == "No data"
 
 
 @pytest.mark.slow
-def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
+def test_missing_data_is_reported(tmp_path: Path) -> None:
     driver = ReducerDriver(*THREE)
     play_seconds(driver, 60)
     for node in THREE:
@@ -254,29 +258,33 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path) -> None:
+def test_report_resumes_at_checkpoint_after_write_error(tmp_path: Path) -> None:
     driver = three_live()
     play_seconds(driver, 30)
     before = len(driver.observations)
     play_seconds(driver, 30, "node3", 6)
     until = len(driver.observations)
     play_seconds(driver, 30, "node3", 6)
-    seen = driver.observations
-    page = report(record_with_a_hole(tmp_path / "hole.helios", seen[:before], seen[before:until], seen[until:]))
+    observations = driver.observations
+    page = report(
+        record_with_a_hole(
+            tmp_path / "hole.helios", observations[:before], observations[before:until], observations[until:]
+        )
+    )
     assert "08:00:30 No data. Nothing was recorded: disk full. · 08:01:00 · 30 s" in sentences(page)
     assert lanes(page)[-1].startswith("leader, term 6")
 
 
 @pytest.mark.slow
-def test_events_of_an_older_version_are_shown_as_recorded(stopped: Path, tmp_path: Path) -> None:
+def test_events_of_an_older_version_are_shown_as_recorded(stop_recording: Path, tmp_path: Path) -> None:
     old = tmp_path / "old.helios"
-    old.write_bytes(stopped.read_bytes())
+    old.write_bytes(stop_recording.read_bytes())
     with closing(sqlite3.connect(old)) as connection, connection:
         connection.execute("UPDATE run SET fold = 1")
         connection.execute("UPDATE checkpoint SET fold = 1")
     before = old.read_bytes()
     page = report(old)
-    assert page.one("div", class_="first").text == report(stopped).one("div", class_="first").text
+    assert page.one("div", class_="first").text == report(stop_recording).one("div", class_="first").text
     assert page.one("p", class_="end").text.startswith("old.helios, ")
     assert old.read_bytes() == before
 
@@ -290,14 +298,14 @@ def test_simulated_data_is_labelled(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
-    page = report(stopped, event_filter=EventFilter(types=frozenset({"term_change", "node_reachable"})))
+def test_filter_applies_to_the_listed_events(stop_recording: Path) -> None:
+    page = report(stop_recording, event_filter=EventFilter(types=frozenset({"term_change", "node_reachable"})))
     events = section(page, "Events and evidence")
     assert [event.one("span", class_="type").text for event in events.all("li")] == ["term_change", "node_reachable"]
     assert "2 events. Only these types: node_reachable, term_change." in events.text
     assert page.one("h1").text.startswith("node-1 was")
     with pytest.raises(PatternError):
-        report(stopped, event_filter=EventFilter(pattern="("))
+        report(stop_recording, event_filter=EventFilter(pattern="("))
 
 
 @pytest.mark.slow
@@ -335,46 +343,46 @@ def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_incidents_that_are_left_out_are_mentioned(stop_recording: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report_loader.MAX_INCIDENT_EVENTS", 1)
-    assert "Later incidents are left out." in report(stopped).text
+    assert "Later incidents are left out." in report(stop_recording).text
 
 
-def test_cancelled_report_leaves_the_old_file(stopped: Path, tmp_path: Path) -> None:
+def test_cancelled_report_leaves_the_old_file(stop_recording: Path, tmp_path: Path) -> None:
     path = tmp_path / "report.html"
     path.write_text("the old one")
     shares: list[float] = []
     with cancelled_if(lambda: len(shares) > 3), pytest.raises(ExportCancelled):
-        write_report(path, stopped, zone=UTC, progress=shares.append)
+        write_report(path, stop_recording, zone=UTC, progress=shares.append)
     assert [(path.name, path.read_text("utf-8")) for path in tmp_path.iterdir()] == [("report.html", "the old one")]
 
 
-def test_progress_rises_to_one(stopped: Path) -> None:
+def test_progress_rises_to_one(stop_recording: Path) -> None:
     shares: list[float] = []
-    report(stopped, progress=shares.append)
+    report(stop_recording, progress=shares.append)
     assert shares == sorted(shares)
     assert (shares[0] < 0.5) is True
     assert shares[-1] == 1.0
 
 
 @pytest.mark.slow
-def test_read_and_write_errors_name_the_cause(stopped: Path, tmp_path: Path) -> None:
+def test_read_and_write_errors_name_the_cause(stop_recording: Path, tmp_path: Path) -> None:
     nowhere = tmp_path / "none" / "report.html"
     with pytest.raises(ExportError, match="folder does not exist"):
-        write_report(nowhere, stopped, zone=UTC, progress=lambda _share: None)
+        write_report(nowhere, stop_recording, zone=UTC, progress=lambda _share: None)
     foreign = tmp_path / "foreign.helios"
     foreign.write_text("no recording")
     with pytest.raises(RecordingError, match=re.escape(str(foreign))):
         report(foreign)
 
 
-def test_report_does_not_overwrite_its_source(stopped: Path) -> None:
-    before = stopped.read_bytes()
-    for path in (stopped, Path(f"{stopped}-wal")):
+def test_report_does_not_overwrite_its_source(stop_recording: Path) -> None:
+    before = stop_recording.read_bytes()
+    for path in (stop_recording, Path(f"{stop_recording}-wal")):
         with pytest.raises(ExportError, match="is the source recording"):
-            write_report(path, stopped, zone=UTC, progress=lambda _share: None)
-    assert stopped.read_bytes() == before
-    assert not Path(f"{stopped}-wal").exists()
+            write_report(path, stop_recording, zone=UTC, progress=lambda _share: None)
+    assert stop_recording.read_bytes() == before
+    assert not Path(f"{stop_recording}-wal").exists()
 
 
 def test_report_says_what_was_not_seen_without_metrics(tmp_path: Path) -> None:
@@ -386,7 +394,7 @@ def test_report_says_what_was_not_seen_without_metrics(tmp_path: Path) -> None:
     ("snapshots", "errors", "note"),
     [(3, 1, "Snapshots are left out."), (0, 4, "The first 3 are shown. For all"), (1, 1, "")],
 )
-def test_snapshots_give_way_first_if_there_are_too_many_events(
+def test_snapshots_dropped_first_at_event_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, snapshots: int, errors: int, note: str
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.MAX_EVENTS", 3)
@@ -402,7 +410,7 @@ def test_snapshots_give_way_first_if_there_are_too_many_events(
 
 
 @pytest.mark.slow
-def test_only_the_chosen_incident_is_described_and_the_other_is_listed(tmp_path: Path) -> None:
+def test_only_selected_incident_is_described(tmp_path: Path) -> None:
     cluster = FakeEtcdCluster(calm_s=4)
     cluster.fail("b")
     cluster.run(8)
@@ -412,8 +420,12 @@ def test_only_the_chosen_incident_is_described_and_the_other_is_listed(tmp_path:
     later = FakeEtcdCluster(calm_s=4)
     later.fail("c")
     later.run(8)
-    again = [replace(seen, received_ns=seen.received_ns + 600 * NS) for seen in later.observations]
-    page = report(record(tmp_path / "two.helios", cluster.observations, again), about=cluster.incidents[0].key)
+    later_observations = [
+        replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in later.observations
+    ]
+    page = report(
+        record(tmp_path / "two.helios", cluster.observations, later_observations), about=cluster.incidents[0].key
+    )
     assert page.one("h1").text.startswith("b was down")
     assert page.one("header").classes() == set(), "this one is over"
     assert [line.split()[1] for line in sentences(page) if "down" in line] == ["b", "c"]

@@ -1,4 +1,4 @@
-"""The graphs and lanes of a report."""
+"""Tests for the graphs and lanes in reports."""
 
 import re
 from datetime import UTC
@@ -45,14 +45,14 @@ NO_BREAKS = np.array([])
 
 
 def curve(times_s: list[float], values: list[float], breaks_s: list[float] | None = None) -> Curve:
-    drawn = Curve(SPAN)
-    drawn.add(np.array(times_s), np.array(values), np.array(breaks_s or []))
-    return drawn
+    line = Curve(SPAN)
+    line.add(np.array(times_s), np.array(values), np.array(breaks_s or []))
+    return line
 
 
 def test_graph_shows_the_minimum_and_maximum_of_each_column() -> None:
-    drawn = curve([1.1, 1.2, 1.3, 2.5], [5, 1, 9, 4])
-    assert drawn.path(partial(y_on, AxisRange(0, 10))) == "M2.5 90.0V10.0L4.2 60.0h0.1"
+    line = curve([1.1, 1.2, 1.3, 2.5], [5, 1, 9, 4])
+    assert line.path(partial(y_on, AxisRange(0, 10))) == "M2.5 90.0V10.0L4.2 60.0h0.1"
 
 
 @pytest.mark.parametrize(("times_s", "breaks_s"), [([1, 6, 60, 65], []), ([1, 6, 11, 16], [11])])
@@ -67,17 +67,17 @@ def test_term_changes_in_a_step() -> None:
     )
 
 
-def test_samples_of_several_checkpoints_are_connected_unless_there_is_a_gap() -> None:
-    drawn = curve([1, 6], [1, 1])
-    drawn.add(np.array([11.0]), np.array([1.0]), NO_BREAKS)
-    assert drawn.path(partial(y_on, AxisRange(0, 2))).count("M") == 1
-    drawn.add(np.array([60.0]), np.array([1.0]), NO_BREAKS)
-    assert drawn.path(partial(y_on, AxisRange(0, 2))).count("M") == 2
+def test_checkpoint_samples_joined_unless_gap() -> None:
+    line = curve([1, 6], [1, 1])
+    line.add(np.array([11.0]), np.array([1.0]), NO_BREAKS)
+    assert line.path(partial(y_on, AxisRange(0, 2))).count("M") == 1
+    line.add(np.array([60.0]), np.array([1.0]), NO_BREAKS)
+    assert line.path(partial(y_on, AxisRange(0, 2))).count("M") == 2
 
 
 def test_samples_outside_the_range_are_left_out() -> None:
-    drawn = curve([-5, 5, COLUMNS + 1], [100, 2, 100])
-    assert drawn.path(partial(y_on, AxisRange(0, 4))) == "M9.2 50.0h0.1"
+    line = curve([-5, 5, COLUMNS + 1], [100, 2, 100])
+    assert line.path(partial(y_on, AxisRange(0, 4))) == "M9.2 50.0h0.1"
 
 
 def test_names_of_lines_do_not_cover_each_other() -> None:
@@ -90,7 +90,7 @@ def test_ticks_are_at_round_times() -> None:
     assert [tick.text for tick in ticks] == ["08:02", "08:04", "08:06", "08:08", "08:10", "08:12", "08:14", "08:16"]
 
 
-def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
+def test_extreme_value_is_limited_to_incident() -> None:
     series = Series()
     store = SeriesStore()
     curves = Curves(SPAN, ["commit_rate"])
@@ -98,33 +98,33 @@ def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
         series.append(time_s, value, origin="", is_after_gap=False)
     store.put(SeriesKey("commit_rate", "", "value", ""), series)
     curves.add(store, curves.span[1])
-    drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (20 * NS, 30 * NS))
-    assert drawn.extreme.split() == ["14", "/s"]
+    plot = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (20 * NS, 30 * NS))
+    assert plot.extreme.split() == ["14", "/s"]
 
 
 def test_latency_without_percentiles_has_a_graph_per_kind_of_rpc() -> None:
-    guide = Guide()
+    driver = Guide()
     vote = {"count": 2, "avg_value_ms": 7, "min_value_ms": 6, "max_value_ms": 80}
-    guide.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote} | EXAMPLES["latency"]["aggregated"]})
-    guide.run(60)
-    span = guide.observations[0].received_ns, guide.now_ns
+    driver.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote} | EXAMPLES["latency"]["aggregated"]})
+    driver.run(60)
+    span = driver.observations[0].received_ns, driver.now_ns
     curves = Curves(span, ["latency"])
-    curves.add(guide.series, curves.span[1])
-    drawn = [graph(*found, span, {}, None) for found in curves.graphs(guide.state)]
-    assert [(shown.title, shown.extreme.split()[0]) for shown in drawn] == [
+    curves.add(driver.series, curves.span[1])
+    plots = [graph(*graph_data, span, {}, None) for graph_data in curves.graphs(driver.state)]
+    assert [(plot.title, plot.extreme.split()[0]) for plot in plots] == [
         ("Latency of append_entries", "2.5"),
         ("Latency of request_vote", "7"),
     ]
-    assert {line.name for line in drawn[0].lines} == {"avg", "min", "max"}
+    assert {line.name for line in plots[0].lines} == {"avg", "min", "max"}
 
 
 def test_gaps_are_hatched_visibly_and_only_within_the_chart() -> None:
     gaps_ms = (-9_000, -5_000), (60_000, 120_000), (300_000, 300_100), (300_060, 300_070), (599_999, 700_000)
     missing = [MissingSpan(since * NS // 1_000, until * NS // 1_000, "disk full") for since, until in gaps_ms]
     summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState())], missing, ())
-    drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None)
-    assert [(bar.x, bar.width) for bar in drawn.shades] == [(10, 10), (50, 0.15), (99.85, 0.15)]
-    assert drawn.lanes == []
+    report_chart = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None)
+    assert [(bar.x, bar.width) for bar in report_chart.shades] == [(10, 10), (50, 0.15), (99.85, 0.15)]
+    assert report_chart.lanes == []
 
 
 def store_of(time_s: float, *keys: SeriesKey) -> SeriesStore:
@@ -141,16 +141,16 @@ def test_lines_are_limited_in_number_and_end_with_their_run() -> None:
     keys = [SeriesKey("lag", f"n{number}", "value") for number in range(MAX_CURVES + 1)]
     for time_s in 10, 11, 12, 13:
         curves.add(store_of(time_s, *keys), curves.span[1], is_new_run=time_s == 12)
-    ((_shown, lines),) = curves.graphs(ClusterState())
-    assert [drawn.path(float).count("M") for _line, drawn in lines] == [2] * MAX_CURVES
+    ((_definition, lines),) = curves.graphs(ClusterState())
+    assert [line_curve.path(float).count("M") for _line, line_curve in lines] == [2] * MAX_CURVES
 
 
 def test_latency_with_only_a_maximum_is_drawn_without_a_peak() -> None:
     curves = Curves(SPAN, ["latency"])
     curves.add(store_of(10, SeriesKey("rpc_range", "append_entries", "max")), curves.span[1])
-    drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
-    assert [line.name for line in drawn.lines] == ["max"]
-    assert drawn.extreme == ""
+    plot = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
+    assert [line.name for line in plot.lines] == ["max"]
+    assert plot.extreme == ""
 
 
 def test_lane_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
@@ -161,52 +161,52 @@ def test_lane_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
     roles = {"a": (RoleSpan(Role.FOLLOWER, 1, 54 * NS, Reachability.REACHABLE),)}
     summary = RangeSummary([RecordedPart(*SPAN, ClusterState(), ClusterState(outages=outages), roles=roles)], [], ())
     rows = [fault("stopped", "a", -9, -1), fault("stopped", "a", 60, 120), fault("slow_replication", "a", 450, None)]
-    drawn = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None, rows)
-    bars = [(bar.kind, bar.x, bar.width, bar.text) for bar in dict(drawn.lanes)["a"]]
+    report_chart = chart(summary, Curves(SPAN, []), TimeFormatter(UTC, *SPAN), None, rows)
+    bars = [(bar.kind, bar.x, bar.width, bar.text) for bar in dict(report_chart.lanes)["a"]]
     assert bars == [
         ("plain", 9, 1, ""),
         ("lost", 10, 10, "down"),
         ("plain", 20, 55, "follower"),
         ("affected", 75, 25, "slow"),
     ]
-    assert [(bar.kind, bar.x, bar.width) for bar in drawn.shades] == [("tint", 75, 25), ("stop", 10, 5)]
+    assert [(bar.kind, bar.x, bar.width) for bar in report_chart.shades] == [("tint", 75, 25), ("stop", 10, 5)]
 
 
 def server_with_totals() -> Guide:
     """Return a server whose latency is 2.54 ms, except for most of the time, when it is 100 ms."""
-    guide = Guide()
+    driver = Guide()
     for number, sum_ms in enumerate(accumulate([2.54] * 10 + [100] * 16 + [2.54] * 4), 1):
         stats = {"count": 100 * number, "avg_value_ms": sum_ms / number, "min_value_ms": 0.1, "max_value_ms": 9_000}
-        guide.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
-        guide.run(5)
-    return guide
+        driver.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
+        driver.run(5)
+    return driver
 
 
-def test_totals_are_drawn_as_the_mean_in_the_colour_of_each_sender() -> None:
-    guide = server_with_totals()
+def test_totals_drawn_as_mean_in_sender_colour() -> None:
+    driver = server_with_totals()
     colours = member_colours({}, ["a", "b"])
-    span = guide.observations[0].received_ns, guide.now_ns
+    span = driver.observations[0].received_ns, driver.now_ns
     curves = Curves(span, ["latency"])
-    curves.add(guide.series, curves.span[1])
+    curves.add(driver.series, curves.span[1])
     senders = (0, "a"), (sum(span) / 2 / NS, "b")
-    drawn = graph(*next(curves.graphs(guide.state)), span, colours, None, senders=senders)
-    assert [(line.name, line.colour) for line in drawn.lines] == [
+    plot = graph(*next(curves.graphs(driver.state)), span, colours, None, senders=senders)
+    assert [(line.name, line.colour) for line in plot.lines] == [
         ("mean", colours["b"]._replace(stroke="solid")),
         ("", colours["a"]._replace(stroke="solid")),
         ("avg since start", colours["b"]._replace(stroke="dashed")),
         ("", colours["a"]._replace(stroke="dashed")),
     ]
-    later, earlier = ([float(x) for x in re.findall(r"[ML]([\d.]+)", line.path)] for line in drawn.lines[:2])
+    later, earlier = ([float(x) for x in re.findall(r"[ML]([\d.]+)", line.path)] for line in plot.lines[:2])
     assert max(earlier) < 500 < min(later)
-    assert drawn.extreme.split() == ["100", "ms"]
+    assert plot.extreme.split() == ["100", "ms"]
 
 
 @pytest.mark.slow
-def test_usually_is_that_of_the_row_and_nothing_is_claimed_after_a_lost_connection(tmp_path: Path) -> None:
-    guide = server_with_totals()
-    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    guide.wait(60)
-    page = report(record(tmp_path / "a.helios", guide.observations))
+def test_baseline_matches_row_and_disconnect_claims_nothing(tmp_path: Path) -> None:
+    driver = server_with_totals()
+    driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(60)
+    page = report(record(tmp_path / "a.helios", driver.observations))
     assert "rose to 100 ms (usually 2.5 ms)" in page.text
     assert re.search(r"100 ms\W*peak\W*usually 2.5 ms", page.text)
     assert "Writes were applied, and no outage was seen." in page.text
@@ -214,7 +214,7 @@ def test_usually_is_that_of_the_row_and_nothing_is_claimed_after_a_lost_connecti
 
 
 @pytest.mark.parametrize(("peak_ms", "has_limit"), [(300, True), (50, False)])
-def test_peak_and_usual_value_are_those_of_the_worst_member(peak_ms: int, has_limit: bool) -> None:
+def test_peak_and_baseline_come_from_worst_member(peak_ms: int, has_limit: bool) -> None:
     store = SeriesStore()
     curves = Curves(SPAN, ["wal_fsync"])
     for node, values in (("a", [2] * 30), ("b", [8] * 29 + [peak_ms])):
@@ -223,9 +223,9 @@ def test_peak_and_usual_value_are_those_of_the_worst_member(peak_ms: int, has_li
             series.append(time_s, value, origin="", is_after_gap=False)
         store.put(SeriesKey("measured", "wal_fsync", "value", node), series)
     curves.add(store, curves.span[1])
-    drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
-    assert re.findall(r"[\d.]+", f"{drawn.extreme} {drawn.usual}") == [str(peak_ms), "8"]
-    assert (drawn.threshold is not None) is has_limit
+    plot = graph(*next(curves.graphs(ClusterState())), SPAN, {}, None)
+    assert re.findall(r"[\d.]+", f"{plot.extreme} {plot.usual}") == [str(peak_ms), "8"]
+    assert (plot.threshold is not None) is has_limit
     in_incident = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (25 * NS, 35 * NS), ("b",))
-    assert in_incident.extreme == drawn.extreme
-    assert in_incident.usual == drawn.usual
+    assert in_incident.extreme == plot.extreme
+    assert in_incident.usual == plot.usual

@@ -1,4 +1,4 @@
-"""What the report of a period without incidents says was checked."""
+"""Tests for the list of checks in a report without incidents."""
 
 import json
 from collections.abc import Sequence
@@ -45,18 +45,18 @@ def beat(driver: ReducerDriver, seconds: int, *, writes: bool) -> ReducerDriver:
 
 
 @pytest.mark.slow
-def test_calm_etcd_has_the_worst_value_of_each_measurement_beside_its_limit(tmp_path: Path) -> None:
+def test_healthy_etcd_lists_worst_values_and_limits(tmp_path: Path) -> None:
     page = report(record(tmp_path / "calm.helios", read_run(RECORDINGS / f"calm{SUFFIX}").product))
-    found = findings(page)
-    assert found["Period"].endswith(", without gaps.")
-    assert found["Members"] == "n1, n2 and n3 took part throughout."
-    assert found["Leader"].endswith(", and there was no election.")
-    assert found["Writes"] == "Writes were applied, and no outage was seen."
+    results = findings(page)
+    assert results["Period"].endswith(", without gaps.")
+    assert results["Members"] == "n1, n2 and n3 took part throughout."
+    assert results["Leader"].endswith(", and there was no election.")
+    assert results["Writes"] == "Writes were applied, and no outage was seen."
     rows = {row.all("th")[0].text: row.all("td") for row in page.one("table", class_="measured").all("tr")}
     assert rows["WAL fsync p99"][1].text == "128 ms"
-    unchecked = section(page, "What could not be checked").text
-    assert all((graph.title in rows) != (graph.title in unchecked) for graph in GRAPHS.values())
-    assert "“Certificate expires”" in unchecked
+    unchecked_text = section(page, "What could not be checked").text
+    assert all((graph.title in rows) != (graph.title in unchecked_text) for graph in GRAPHS.values())
+    assert "“Certificate expires”" in unchecked_text
 
 
 @pytest.mark.slow
@@ -77,7 +77,7 @@ def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_traffic_to_clients_is_not_measured_if_the_recording_lacks_the_metric(tmp_path: Path) -> None:
+def test_client_traffic_unchecked_without_metric(tmp_path: Path) -> None:
     def without_fields(observation: Observation) -> Observation:
         if '"values":' not in observation.text:
             return observation
@@ -100,21 +100,21 @@ STATE = ClusterState(
 SPAN = 100 * NS, 150 * NS
 
 
-def checked(state: ClusterState, curves: Sequence[Curves] = (), missing: Sequence[MissingSpan] = ()) -> RangeChecks:
+def run_checks(state: ClusterState, curves: Sequence[Curves] = (), missing: Sequence[MissingSpan] = ()) -> RangeChecks:
     part = RecordedPart(*SPAN, ClusterState(), state, roles=state.role_spans)
-    found = what_was_checked(RangeSummary([part], missing, ()), curves)
-    assert found is not None
-    return found
+    checks = what_was_checked(RangeSummary([part], missing, ()), curves)
+    assert checks is not None
+    return checks
 
 
-def said(found: RangeChecks, topic: str) -> str:
-    return " ".join(dict(found.findings)[topic].split())
+def checks_text(checks: RangeChecks, topic: str) -> str:
+    return " ".join(dict(checks.findings)[topic].split())
 
 
-def test_members_are_cleared_only_for_the_time_in_which_they_were_seen() -> None:
+def test_members_cleared_only_while_observed() -> None:
     seen_s = {"a": 105, "b": 120, "c": 130}
     roles = {name: (RoleSpan(Role.FOLLOWER, 1, at_s * NS, Reachability.REACHABLE),) for name, at_s in seen_s.items()}
-    assert said(checked(replace(STATE, role_spans=roles)), "Nodes") == (
+    assert checks_text(run_checks(replace(STATE, role_spans=roles)), "Nodes") == (
         "a took part throughout. For up to 30 s, it is unknown whether b and c took part. "
         "It is unknown whether d took part. Only the others reported on a, b and c."
     )
@@ -122,8 +122,8 @@ def test_members_are_cleared_only_for_the_time_in_which_they_were_seen() -> None
 
 def test_period_counts_only_the_gaps_within_it() -> None:
     blind = NoDataSpan(10 * NS, 20 * NS), NoDataSpan(90 * NS, 103 * NS), NoDataSpan(145 * NS)
-    found = checked(replace(STATE, blind_spans=blind), missing=[MissingSpan(150 * NS, 160 * NS, "disk full")])
-    assert said(found, "Period") == "42 s. Nothing is known about another 18 s, in 3 gaps."
+    checks = run_checks(replace(STATE, blind_spans=blind), missing=[MissingSpan(150 * NS, 160 * NS, "disk full")])
+    assert checks_text(checks, "Period") == "42 s. Nothing is known about another 18 s, in 3 gaps."
 
 
 @pytest.mark.parametrize(
@@ -141,7 +141,7 @@ def test_period_counts_only_the_gaps_within_it() -> None:
     ],
 )
 def test_only_an_unbroken_term_rules_out_an_election(spans: tuple[LeadershipSpan, ...], text: str) -> None:
-    assert said(checked(replace(STATE, leaderships=spans)), "Leader") == text
+    assert checks_text(run_checks(replace(STATE, leaderships=spans)), "Leader") == text
 
 
 def test_times_without_writes_and_with_only_logs_are_named() -> None:
@@ -150,8 +150,8 @@ def test_times_without_writes_and_with_only_logs_are_named() -> None:
     observer = replace(observer, freshness=replace(observer.freshness, last_status_ns=148 * NS))
     state = replace(STATE, writes=writes, observers={"node1": observer, "down": ObserverState("down")})
     after_gap = replace(state, writes=replace(writes, since_ns=147 * NS))
-    assert said(checked(after_gap), "Writes") == "Writes were applied, and no outage was seen."
-    assert said(checked(replace(state, logged_until_ns=110 * NS)), "Writes") == (
+    assert checks_text(run_checks(after_gap), "Writes") == "Writes were applied, and no outage was seen."
+    assert checks_text(run_checks(replace(state, logged_until_ns=110 * NS)), "Writes") == (
         "For 10 s there are only logs, which show neither writes nor measurements. "
         "After that: writes were applied, but none in the last 18 s with data. No outage was seen."
     )
@@ -160,29 +160,29 @@ def test_times_without_writes_and_with_only_logs_are_named() -> None:
 def test_worst_measurements_name_their_members() -> None:
     keys = {graph.title: key for key, graph in GRAPHS.items()}
     store = SeriesStore()
-    measured = {"Log syncs": (9, 2, 2), "WAL fsync p99": (4, 300, 6), "Backend commit p99": (7, 3, 5)}
+    measurements = {"Log syncs": (9, 2, 2), "WAL fsync p99": (4, 300, 6), "Backend commit p99": (7, 3, 5)}
     samples = {SeriesKey("rpc_range", "append_entries", "avg"): 900}
-    for title, values in measured.items():
+    for title, values in measurements.items():
         samples |= {SeriesKey("measured", keys[title], "value", n): v for n, v in zip("abc", values, strict=True)}
     for key, value in samples.items():
         series = Series()
         series.append(120, value, origin="", is_after_gap=False)
         store.put(key, series)
-    curves = [Curves(SPAN, [key]) for key in ("latency", keys["Keys"], *(keys[title] for title in measured))]
+    curves = [Curves(SPAN, [key]) for key in ("latency", keys["Keys"], *(keys[title] for title in measurements))]
     for graph in curves:
         graph.add(store, graph.span[1])
-    found = checked(STATE, curves)
-    assert [(row.title, row.worst.split()[0], row.word, row.member) for row in found.measured] == [
+    checks = run_checks(STATE, curves)
+    assert [(row.title, row.worst.split()[0], row.word, row.member) for row in checks.measured] == [
         ("WAL fsync p99", "≈300", "peak", "b"),
         ("Backend commit p99", "≈7", "peak", "a"),
         ("Log syncs", "2", "lowest", "b and c"),
     ]
-    assert said(found, "Measurements") == (
+    assert checks_text(checks, "Measurements") == (
         "Above the limit at times, without causing an incident: WAL fsync p99 (≈300 ms on b, limit 128 ms). "
         "The other measurements stayed within their limits."
     )
-    assert found.unchecked[0] == "Not measured: Keys. Nothing was measured on d."
-    assert found.lines[1].endswith(found.unchecked[0])
+    assert checks.unchecked[0] == "Not measured: Keys. Nothing was measured on d."
+    assert checks.lines[1].endswith(checks.unchecked[0])
 
 
 def test_check_needs_the_data_of_every_member() -> None:
@@ -190,5 +190,5 @@ def test_check_needs_the_data_of_every_member() -> None:
     is_checked = []
     for name in "abc":
         cluster.present_certificate(name, 300)
-        is_checked.append("Certificate expires" in said(checked(cluster.state), "Other checks"))
+        is_checked.append("Certificate expires" in checks_text(run_checks(cluster.state), "Other checks"))
     assert is_checked == [False, False, True]

@@ -1,4 +1,4 @@
-"""Text from gateways, users and files never becomes markup in a report."""
+"""Tests that reports escape untrusted text from gateways, users and files."""
 
 import re
 import tempfile
@@ -35,7 +35,7 @@ hostile = st.lists(st.one_of(st.sampled_from(MARKUP), st.text(max_size=20)), min
 _CANNOT_BE_SEEN = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff\uffff]")
 
 
-def reported(text: str) -> tuple[Element, str]:
+def report_with_text(text: str) -> tuple[Element, str]:
     """Return the report of a cluster that has `text` in every field, and the source of the page."""
     with tempfile.TemporaryDirectory() as folder:
         driver = ReducerDriver(text, *THREE)
@@ -49,8 +49,8 @@ def reported(text: str) -> tuple[Element, str]:
             driver.frame("node1", "state_change", {"old_state": text, "new_state": text, "term": term})
             driver.frame("node1", "peer_change", {"event_type": text, "peer_id": text, "peer_address": text})
             driver.wait(20)
-        about = {"cluster": text, "environment": text, "sources": text}
-        path = record(Path(folder) / "hostile.helios", driver.observations, about=about)
+        metadata = {"cluster": text, "environment": text, "sources": text}
+        path = record(Path(folder) / "hostile.helios", driver.observations, about=metadata)
         add_note(path, Note(1, START_S * NS, None, None, text, START_S * NS))
         return report(path), path.with_suffix(".html").read_text(encoding="utf-8")
 
@@ -62,7 +62,7 @@ def shapes(page: Element) -> set[tuple[str, frozenset[str]]]:
 
 @cache
 def harmless_shapes() -> set[tuple[str, frozenset[str]]]:
-    return shapes(reported("harmless")[0])
+    return shapes(report_with_text("harmless")[0])
 
 
 @pytest.mark.slow
@@ -74,12 +74,12 @@ def harmless_shapes() -> set[tuple[str, frozenset[str]]]:
 @example(MARKUP[9])
 @example(MARKUP[10])
 def test_text_never_becomes_markup(text: str) -> None:
-    page, source = reported(text)
+    page, source = report_with_text(text)
     # Long names leave no room for some labels, so there can be fewer elements.
     assert shapes(page) <= harmless_shapes() | {("h1", frozenset()), ("p", frozenset({"class"}))}
     assert _CANNOT_BE_SEEN.search(source) is None
-    shown = " ".join(str(visible(text)).split())
-    assert shown[:200] in page.one("p", class_="top").text or not shown
+    visible_text = " ".join(str(visible(text)).split())
+    assert visible_text[:200] in page.one("p", class_="top").text or not visible_text
 
 
 def test_invisible_characters_are_escaped() -> None:

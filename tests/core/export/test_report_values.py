@@ -1,4 +1,4 @@
-"""The report: progress, memory use, and the format of times and amounts."""
+"""Tests for report memory use and value formatting."""
 
 import gc
 import tracemalloc
@@ -48,8 +48,8 @@ def peak_bytes(path: Path, observations: int) -> int:
 @pytest.mark.fuzz
 def test_memory_use_does_not_grow_with_the_recording(tmp_path: Path) -> None:
     peak_bytes(tmp_path / "first.helios", 200)  # imports modules and loads the template
-    many = 100_000 if IS_FUZZING else 5_000
-    peak_of_few, peak_of_many = (peak_bytes(tmp_path / f"{count}.helios", count) for count in (1_500, many))
+    large_count = 100_000 if IS_FUZZING else 5_000
+    peak_of_few, peak_of_many = (peak_bytes(tmp_path / f"{count}.helios", count) for count in (1_500, large_count))
     # The shorter recording does not reach the limits for events, evidence and samples.
     assert peak_of_many < peak_of_few + 14_000_000, f"{peak_of_few} bytes, then {peak_of_many}"
 

@@ -1,4 +1,4 @@
-"""What a report and a Markdown export say first, and what they do not claim."""
+"""Tests for the summary section of reports and Markdown exports."""
 
 from datetime import UTC
 from pathlib import Path
@@ -106,7 +106,7 @@ def test_many_interruptions_are_summed_up() -> None:
     assert texts["Cause"].startswith("There were 6 incidents; these 3 mattered most. 08:02:30 to 08:03:15: node2")
 
 
-def test_node_that_was_down_matters_more_than_a_change_of_the_same_severity() -> None:
+def test_node_loss_outranks_change_of_same_severity() -> None:
     texts = live_opening(incident("membership_change", "node3", 100, 110), incident("stopped", "node2", 200, 230))
     assert texts["Title"].startswith("node2 was down")
 
@@ -117,15 +117,15 @@ def test_outage_whose_start_was_not_seen_may_have_begun_earlier() -> None:
     assert "from 08:01:40 or earlier" in texts[IMPACT]
 
 
-def test_no_outage_is_the_longest_while_another_lasts() -> None:
-    lasting = replace(outage(590, 600), ended_ns=None)
-    texts = live_opening(incident("stopped", "node2", 100, outages=(outage(100, 140), lasting)))
+def test_no_longest_outage_while_one_is_ongoing() -> None:
+    ongoing_outage = replace(outage(590, 600), ended_ns=None)
+    texts = live_opening(incident("stopped", "node2", 100, outages=(outage(100, 140), ongoing_outage)))
     assert texts["Title"] == "Writes were stopped for 40 to 42 s (one of 2 interruptions)"
     assert texts[IMPACT].endswith("for at least 10 s, from about 08:09:50; no end was seen.")
     assert texts["At the end"] == "Not resolved at 08:10:00. node2 was down. Writes had not been seen to resume."
 
 
-def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
+def test_unconfirmed_outage_is_not_called_a_stop() -> None:
     local = outage(100, 140, certainty=Certainty.LOCAL, observed=("node1",), unobserved=("node2", "node3"))
     texts = live_opening(incident("unreachable", "node2", 100, 140, outages=(local,)))
     assert texts["Title"] == "node1 could not write for 40 to 42 s"
@@ -158,7 +158,7 @@ def test_worst_danger_to_the_data_is_the_title(node: str, title: str) -> None:
     assert texts["At the end"].endswith("The damage cannot be undone.")
 
 
-def test_present_health_is_not_claimed_for_an_earlier_range() -> None:
+def test_earlier_range_omits_current_health() -> None:
     stop = incident("stopped", "node2", 60, 120)
     assert live_opening(stop)["At the end"] == "Healthy since 08:02:00; node1 is leader."
     assert live_opening(stop, until_ns=ns(200))["At the end"].startswith("No fault was seen after 08:02:00;")

@@ -1,4 +1,4 @@
-"""Each format and the report, compared whole. After an intended change, copy the new file, and read the difference."""
+"""Golden file tests for exports and the report. After an intended change, copy the new file and review the diff."""
 
 import json
 import os
@@ -110,7 +110,7 @@ def test_filtered_export_says_what_it_has(night: Path) -> None:
         ("etcd-third-restart", 14),
     ],
 )
-def test_words_in_the_report_of_a_real_cluster(tmp_path: Path, name: str, seconds: int | None) -> None:
+def test_real_cluster_report_wording(tmp_path: Path, name: str, seconds: int | None) -> None:
     recording = real_recording(tmp_path, name)
     with JournalReader(recording) as reader:
         until_ns = seconds and reader.runs()[0].started_ns + seconds * NS
@@ -121,7 +121,7 @@ def test_words_in_the_report_of_a_real_cluster(tmp_path: Path, name: str, second
     assert_is_expected(path)
 
 
-def test_helios_gets_no_words_of_etcd(tmp_path: Path) -> None:
+def test_helios_output_has_no_etcd_terms(tmp_path: Path) -> None:
     driver = three_live()
     run(driver, 30)
     assert WORDS_OF_ETCD.findall(report(record(tmp_path / "calm.helios", driver.observations)).one("body").text) == []
@@ -138,7 +138,7 @@ def test_selection_of_any_row_type(night: Path) -> None:
 
         for row in rows_by_type.values():
             selection = query.restricted_to([row])
-            assert [found for found, _event in reader.timeline.with_events(selection)] == [row]
+            assert [selected_row for selected_row, _event in reader.timeline.with_events(selection)] == [row]
             assert reader.count(selection) == 1
 
 

@@ -1,4 +1,4 @@
-"""Many elections in a row stay cheap, and can be seen."""
+"""Tests that long series of elections stay cheap to store and visible in graphs."""
 
 from pathlib import Path
 
@@ -14,7 +14,7 @@ from tests.support.helios_days import record_days
 
 
 @pytest.mark.slow
-async def test_repeats_add_few_versions_of_their_incident_and_all_are_counted(tmp_path: Path) -> None:
+async def test_repeats_are_counted_with_few_incident_versions(tmp_path: Path) -> None:
     await record_days(tmp_path / "night", 1_800_000_000, 1_010, lambda _second: "elections")
     with JournalReader(tmp_path / "night") as reader:
         assert len(reader.select("SELECT id FROM event WHERE type LIKE 'incident%'")) < 20

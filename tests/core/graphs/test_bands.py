@@ -1,4 +1,4 @@
-"""Red is for a proved or probable outage. Time without a connection is hatched."""
+"""Tests for graph bands: red for confirmed or probable outages, hatched for disconnections."""
 
 import pytest
 
@@ -20,13 +20,13 @@ def bands_of(state: ClusterState) -> list[Band]:
 
 
 def test_handover_has_a_band_for_as_long_as_its_label_says() -> None:
-    guide = Guide()
-    guide.run(30)
-    seen_ns = guide.now_ns
-    guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
-    guide.run(30)
-    (band,) = bands_of(guide.state)
-    (outage,) = guide.state.outages
+    driver = Guide()
+    driver.run(30)
+    seen_ns = driver.now_ns
+    driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
+    driver.run(30)
+    (band,) = bands_of(driver.state)
+    (outage,) = driver.state.outages
     assert band.until_ns - band.since_ns == outage.longest_ns
     assert band.until_ns == seen_ns
     assert band.proved_ns is None
@@ -62,25 +62,25 @@ def test_only_the_certain_part_of_a_harmful_outage_is_red(
 
 
 def test_lost_connection_is_a_band_also_after_it_is_back() -> None:
-    guide = Guide()
-    last_ns = guide.now_ns - 5 * NS
-    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    guide.wait(20)
-    guide.live(GATEWAY)
-    guide.run(10)
-    assert bands_of(guide.state) == [Band(last_ns, last_ns + 25 * NS)]
+    driver = Guide()
+    last_ns = driver.now_ns - 5 * NS
+    driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(20)
+    driver.live(GATEWAY)
+    driver.run(10)
+    assert bands_of(driver.state) == [Band(last_ns, last_ns + 25 * NS)]
 
 
-def test_lost_connection_stays_hatched_beside_a_time_with_the_status_turned_off() -> None:
-    guide = Guide()
-    last_ns = guide.now_ns - 5 * NS
-    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    guide.wait(60)
-    guide.live(GATEWAY)
-    off_ns = guide.now_ns
-    guide.text(GATEWAY, subscribe_frame(frozenset(Topic) - {Topic.STATUS}), Kind.SENT)
-    guide.wait(20)
-    assert bands_of(guide.state) == [Band(last_ns, off_ns)]
+def test_disconnect_stays_hatched_next_to_status_off() -> None:
+    driver = Guide()
+    last_ns = driver.now_ns - 5 * NS
+    driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(60)
+    driver.live(GATEWAY)
+    off_ns = driver.now_ns
+    driver.text(GATEWAY, subscribe_frame(frozenset(Topic) - {Topic.STATUS}), Kind.SENT)
+    driver.wait(20)
+    assert bands_of(driver.state) == [Band(last_ns, off_ns)]
 
 
 def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:
@@ -88,7 +88,7 @@ def test_outage_that_two_periods_know_is_not_drawn_twice() -> None:
     assert len(bands([GraphPeriod(0, 20, state, {}), GraphPeriod(20, 40, state, {})], 0, 40)) == 1
 
 
-def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -> None:
+def test_bands_clipped_to_period_and_skip_status_off() -> None:
     blind = tuple(NoDataSpan(since * NS, until * NS) for since, until in ((5, 15), (30, 90), (100, 130), (140, 170)))
     off = tuple(Gap("", "topic_off", since * NS, until * NS, Topic.STATUS) for since, until in ((50, 60), (105, 125)))
     periods = [
@@ -103,6 +103,6 @@ def test_bands_end_with_their_period_and_leave_out_times_with_the_status_off() -
     assert bands([GraphPeriod(10, 20, ClusterState(outages=(outage,)), {})], 0, 40) == [Band(10, 20, outage, (10, 20))]
 
 
-def test_period_with_only_the_uncertain_end_of_an_outage_has_no_red() -> None:
+def test_uncertain_outage_end_is_not_red() -> None:
     outage = Outage(TimeBounds(8, 11), 14, 30)
     assert bands([GraphPeriod(20, 40, ClusterState(outages=(outage,)), {})], 0, 40) == [Band(20, 30, outage)]

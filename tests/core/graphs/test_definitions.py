@@ -1,4 +1,4 @@
-"""Which graphs there are."""
+"""Tests for graph definitions."""
 
 import math
 from typing import get_args
@@ -34,10 +34,10 @@ def test_each_kind_of_series_has_a_graph(kind: SeriesKind) -> None:
 @pytest.mark.parametrize("name", GRAPHS)
 def test_graph_of_a_rule_is_offered_only_if_it_has_a_series(name: str) -> None:
     (graph,) = measured_graphs([SeriesKey("measured", name, "value", "10.0.0.1:2379")])
-    declared = GRAPHS[name]
+    rule_graph = GRAPHS[name]
     assert graph.key == name
-    assert graph.quantity.unit == declared.unit
-    assert graph.threshold == declared.threshold
+    assert graph.quantity.unit == rule_graph.unit
+    assert graph.threshold == rule_graph.threshold
 
 
 def test_each_choice_of_latency_has_its_title_and_lines() -> None:
@@ -74,7 +74,7 @@ def test_each_choice_of_latency_has_its_title_and_lines() -> None:
 
 
 def test_empty_graphs_of_a_single_member_say_so() -> None:
-    alone = ReducerDriver("node1")
-    alone.beat(members=("node1",))
+    single_node = ReducerDriver("node1")
+    single_node.beat(members=("node1",))
     for graph in standard_graphs()[:2]:
-        assert [" only " in graph.placeholder(driver.state) for driver in (alone, three_live())] == [True, False]
+        assert [" only " in graph.placeholder(driver.state) for driver in (single_node, three_live())] == [True, False]

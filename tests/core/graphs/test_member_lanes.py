@@ -1,4 +1,4 @@
-"""The lane of a member agrees with that of the leaders, and with the rows of its faults."""
+"""Tests that member lanes match the leader lane and the fault rows."""
 
 from collections import Counter
 
@@ -30,7 +30,7 @@ def bars(parts: list[LaneSegment]) -> list[tuple[int, int, str]]:
     return [(part.since_ns // NS, part.until_ns // NS, " ".join(part.labels[0].split())) for part in parts]
 
 
-def test_lane_is_empty_where_nothing_is_known_but_shows_a_leader_that_others_name() -> None:
+def test_lane_without_data_shows_only_reported_leadership() -> None:
     roles = (
         role(Role.LEADER, 0),
         role(Role.FOLLOWER, 13, Reachability.UNREACHABLE),
@@ -38,15 +38,15 @@ def test_lane_is_empty_where_nothing_is_known_but_shows_a_leader_that_others_nam
         role(Role.CANDIDATE, 30),
         role(Role.CANDIDATE, 32),
     )
-    led = LeadershipSpan("a", 1, 0, 13 * NS), LeadershipSpan("b", 2, 17 * NS)
+    leaderships = LeadershipSpan("a", 1, 0, 13 * NS), LeadershipSpan("b", 2, 17 * NS)
     stop = Outage(TimeBounds(8 * NS, 11 * NS), 14 * NS, 17 * NS, is_leaderless=True)
-    lanes = lanes_of(ClusterState(role_spans={"a": roles}, leaderships=led, outages=(stop,)))
+    lanes = lanes_of(ClusterState(role_spans={"a": roles}, leaderships=leaderships, outages=(stop,)))
     assert bars(lanes.of_node("a")) == [(0, 11, "★ leader, term 1"), (30, 100, "candidate")]
     assert bars(lanes.of_node("b")) == [(17, 100, "★ leader, term 2")]
     assert [part.word for part in lanes.of_leaders()] == ["a", "no leader", "b"]
 
 
-def test_worst_fault_is_shown_for_the_time_of_its_row_and_a_lesser_one_keeps_the_star() -> None:
+def test_worst_fault_shown_and_minor_fault_keeps_star() -> None:
     lanes = lanes_of(
         ClusterState(leaderships=(LeadershipSpan("a", 1, 0, 35 * NS),)),
         fault("slow_replication", "a", 10, 60),
@@ -77,15 +77,17 @@ def test_removed_member_has_a_lane_only_in_its_time() -> None:
     assert bars(lanes.of_node("late")) == [(0, 70, "follower")]
 
 
-def test_crowded_elections_are_one_bar_in_the_lanes_of_their_winners() -> None:
-    led = tuple(LeadershipSpan("ab"[second % 2], second, second * NS, (second + 1) * NS) for second in range(10, 51))
-    lanes = lanes_of(ClusterState(leaderships=led))
+def test_dense_elections_merge_in_winner_lanes() -> None:
+    leaderships = tuple(
+        LeadershipSpan("ab"[second % 2], second, second * NS, (second + 1) * NS) for second in range(10, 51)
+    )
+    lanes = lanes_of(ClusterState(leaderships=leaderships))
     assert (11, 50, "40 elections") in bars(lanes.of_leaders())
     assert bars(lanes.of_node("b")) == [(11, 50, "40 elections, won 20")]
     assert lanes.of_node("c") == []
 
 
-def test_three_elections_in_quick_succession_are_a_crowd() -> None:
+def test_three_rapid_elections_are_merged() -> None:
     terms = {0: 1, 100: 2, 105: 3, 107: 3, 110: 4, 200: 5, 205: 6}
     leads = [LeadershipInterval("a", term, at_ns, at_ns + 1) for at_ns, term in terms.items()]
     assert crowded_elections(leads, 10) == [Elections(100, 110, Counter(a=3))]
@@ -98,8 +100,8 @@ def test_leadership_at_a_time_is_that_of_the_lane() -> None:
     assert leadership_at(state, 9) is leadership_at(state, 50) is None
     for lead in leadership_intervals(state):
         for at_ns in range(lead.since_ns, lead.until_ns):
-            found = leadership_at(state, at_ns)
-            assert found is not None
-            assert found.leader == lead.leader
-            assert found.is_known == lead.is_known
-            assert found.outage == lead.outage
+            leadership = leadership_at(state, at_ns)
+            assert leadership is not None
+            assert leadership.leader == lead.leader
+            assert leadership.is_known == lead.is_known
+            assert leadership.outage == lead.outage

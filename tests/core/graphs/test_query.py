@@ -1,4 +1,4 @@
-"""The query for samples: what a graph shows of any recording, range and position of a replay."""
+"""Tests for querying graph samples by recording, time range and replay position."""
 
 import asyncio
 import tempfile
@@ -61,39 +61,41 @@ def record(path: Path, runs: Sequence[Sequence[int]], every_s: int = 400) -> dic
             begin_s = number * every_s
             commit = 10
             begin_ns = START_NS + begin_s * NS
-            stored: Versions = {}
-            known = blank_projection(begin_ns, writer.last_event + 1)
-            writer.begin_run(begin_ns, known.log.end, "1.2.3", FOLD_VERSION)
+            stored_versions: Versions = {}
+            projection = blank_projection(begin_ns, writer.last_event + 1)
+            writer.begin_run(begin_ns, projection.log.end, "1.2.3", FOLD_VERSION)
             writer.describe(ABOUT)
-            writer.write([known.apply(connection_observation(OBSERVER, 1, begin_ns, ConnectionChange(Phase.LIVE)))])
+            writer.write(
+                [projection.apply(connection_observation(OBSERVER, 1, begin_ns, ConnectionChange(Phase.LIVE)))]
+            )
             for count, rate in enumerate((0, *run), 1):
                 commit += rate * PERIOD_S
-                writer.write([known.apply(status(begin_s + count * PERIOD_S, commit=commit))])
+                writer.write([projection.apply(status(begin_s + count * PERIOD_S, commit=commit))])
                 rates |= {begin_s + count * PERIOD_S: rate} if count > 1 else {}
                 if count % STATUSES_PER_CHECKPOINT == 0:
-                    samples = new_samples(known.series, stored)
-                    stored = versions(known.series)
-                    state = known.state
-                    writer.write([Checkpoint(state.now_ns, known.log.end, FOLD_VERSION, store(state), samples)])
+                    samples = new_samples(projection.series, stored_versions)
+                    stored_versions = versions(projection.series)
+                    state = projection.state
+                    writer.write([Checkpoint(state.now_ns, projection.log.end, FOLD_VERSION, store(state), samples)])
     return rates
 
 
 def graph_of(periods: Sequence[GraphPeriod], scale: TimeScale, now_ns: int) -> GraphRow:
-    graph = GraphRow(next(shown for shown in standard_graphs() if shown.key == COMMIT_RATE))
+    graph = GraphRow(next(definition for definition in standard_graphs() if definition.key == COMMIT_RATE))
     focus_s = scale.since_ns / NS, scale.until_ns / NS
     graph.update(VisibleData(periods, scale, now_ns, periods[-1].state, focus_s=focus_s))
     return graph
 
 
-async def shown(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphRow:
+async def load_graph(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphRow:
     """Return the graph of a source whose memory has only the last samples."""
     with mock.patch.object(seek, "SAMPLED_CHECKPOINTS", 1):
         source = await open_replay(path, ClusterConfig("Test", (), Credentials()))
     with JournalReader(path) as reader:
-        recorded = read_periods(reader, scale.since_ns, scale.until_ns + NS)
+        periods = read_periods(reader, scale.since_ns, scale.until_ns + NS)
     now_ns = source.now_ns()
     memory = period_in_memory(source, start_of(source.series, now_ns), now_ns)
-    return graph_of((recorded or [memory]) if is_replay else combined(recorded, memory), scale, now_ns)
+    return graph_of((periods or [memory]) if is_replay else combined(periods, memory), scale, now_ns)
 
 
 @pytest.mark.slow
@@ -108,7 +110,7 @@ async def shown(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphRow:
 @example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=100, length_s=100, is_replay=True, width_px=4)
 @example(runs=[[1] * 30 + [900] + [1] * 29, [2] * 9], since_s=0, length_s=500, is_replay=True, width_px=200)
 @example(runs=[[1] * 30, [1] * 9 + [900]], since_s=0, length_s=500, is_replay=False, width_px=10)
-def test_line_pointer_table_and_report_have_the_samples(
+def test_line_cursor_table_and_report_match_samples(
     runs: list[list[int]], since_s: int, length_s: int, is_replay: bool, width_px: int
 ) -> None:
     scale = TimeScale(START_NS + since_s * NS, START_NS + (since_s + length_s) * NS, width_px)
@@ -116,10 +118,10 @@ def test_line_pointer_table_and_report_have_the_samples(
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "journal")
         rates = [rate for at_s, rate in record(path, runs).items() if since_s <= at_s <= since_s + length_s]
-        graph = asyncio.run(shown(path, scale, is_replay=is_replay))
+        graph = asyncio.run(load_graph(path, scale, is_replay=is_replay))
         job = Job(lambda _done: None)
-        with read_range(path, *curves.span, job) as recorded:
-            recorded.fill([curves], job)
+        with read_range(path, *curves.span, job) as recorded_range:
+            recorded_range.fill([curves], job)
     table = graph_table({line.line.name: line.visible for line in graph.lines}, TimeStyle.UTC, ",")
     assert [float(row.split(",")[1]) for row in table.splitlines()[1:]] == rates
     if not rates:
@@ -130,13 +132,13 @@ def test_line_pointer_table_and_report_have_the_samples(
     assert y[(x >= scale.since_ns / NS) & (x <= scale.until_ns / NS)].max() == max(rates)
     assert line.visible.values.max() == curve.high.max() == max(rates)
     assert curve.samples == len(rates)
-    pointed: list[float] = []
+    cursor_values: list[float] = []
     for at_ns in np.linspace(0, scale.span_ns, 2 * width_px + 1).astype(int) + scale.since_ns:
         graph.read(graph.sample_time(int(at_ns)))
         is_on_line = (joins[:-1] & (x[:-1] <= at_ns / NS) & (at_ns / NS <= x[1:])).any()
         assert graph.current or not is_on_line
-        pointed += graph.current.values()
-    assert min(pointed) <= min(rates), "of the rates in one pixel, the pointer has the worst"
+        cursor_values += graph.current.values()
+    assert min(cursor_values) <= min(rates), "of the rates in one pixel, the pointer has the worst"
 
 
 @pytest.mark.parametrize("closed_s", [8, 350])
@@ -145,15 +147,15 @@ def test_no_line_crosses_the_time_between_two_runs(tmp_path: Path, closed_s: int
     path = tmp_path / "journal"
     scale = TimeScale(START_NS, START_NS + 500 * NS, 1_000)
     record(path, [[1] * 9, [2] * 9], every_s=50 + closed_s)
-    graph = asyncio.run(shown(path, scale, is_replay=is_replay))
+    graph = asyncio.run(load_graph(path, scale, is_replay=is_replay))
     _x, y, joins = graph.lines[0].points
     assert (joins[:-1] == (np.diff(y) == 0)).all()
     graph.read(graph.sample_time(START_NS + (55 + closed_s // 2) * NS))
     assert not graph.current
     curves = Curves((scale.since_ns, scale.until_ns), [COMMIT_RATE])
     job = Job(lambda _done: None)
-    with read_range(path, *curves.span, job) as recorded:
-        recorded.fill([curves], job)
+    with read_range(path, *curves.span, job) as recorded_range:
+        recorded_range.fill([curves], job)
     ((_definition, ((_line, curve),)),) = curves.graphs(graph.data.state)
     assert curve.path(float).count("M") == 2
     assert curve.first[curve.columns].tolist() == [1] * 9 + [2] * 9
@@ -172,7 +174,7 @@ def test_query_beyond_the_limit_of_memory_keeps_the_peaks(tmp_path: Path, monkey
     assert rates.values.max() == 900
 
 
-def test_periods_end_with_the_range_and_only_samples_have_a_message(tmp_path: Path) -> None:
+def test_periods_clipped_and_only_samples_have_message(tmp_path: Path) -> None:
     record(tmp_path / "journal", [[1] * 5] * 4, every_s=100)
     with JournalReader(tmp_path / "journal") as reader:
         periods = read_periods(reader, START_NS + 110 * NS, START_NS + 220 * NS)
@@ -181,9 +183,9 @@ def test_periods_end_with_the_range_and_only_samples_have_a_message(tmp_path: Pa
     assert messages == [(status(10, commit=15), ""), None]
 
 
-def test_message_behind_a_sample_is_of_its_time_or_else_from_the_leader() -> None:
+def test_sample_message_matches_time_or_leader() -> None:
     driver = three_live()
     driver.wait(2)
     driver.status("node2")
-    found = [message_of(driver.state, RATE, driver.now_ns - ago_s * NS) for ago_s in (0, 1, 3)]
-    assert [message and message.observer for message in found] == ["node2", "node1", None]
+    messages = [message_of(driver.state, RATE, driver.now_ns - ago_s * NS) for ago_s in (0, 1, 3)]
+    assert [message and message.observer for message in messages] == ["node2", "node1", None]

@@ -1,4 +1,4 @@
-"""The figures beside a graph, in its legend and in the list of graphs. The seconds from 100 to 160 are visible."""
+"""Tests for the values in graph readouts, legends and the graph list. The visible range is 100 to 160 s."""
 
 import math
 from dataclasses import replace
@@ -55,7 +55,7 @@ def off(*spans_s: tuple[int, int | None]) -> ClusterState:
     return ClusterState(off_spans=tuple(gaps))
 
 
-def drawn(definition: GraphDefinition, visible: VisibleData, isolated: str | None = None) -> GraphRow:
+def draw_graph(definition: GraphDefinition, visible: VisibleData, isolated: str | None = None) -> GraphRow:
     graph = GraphRow(definition)
     graph.isolated = isolated
     graph.update(visible)
@@ -115,21 +115,25 @@ def drawn(definition: GraphDefinition, visible: VisibleData, isolated: str | Non
     ],
 )
 def test_reading(definition: GraphDefinition, visible: VisibleData, expected: str) -> None:
-    graph = drawn(definition, visible)
+    graph = draw_graph(definition, visible)
     marks = graph.reading.line + " high" * graph.reading.is_high + " old" * graph.reading.is_old
     assert plain_numbers(f"{graph.text.removeprefix('Lag').lstrip(', ')} [{marks.strip()}]") == expected
 
 
 def test_commits_have_their_rate_or_say_why_they_stopped() -> None:
     visible = data(FLAT, kind="commit_rate", node="node2", state=LED_BY_NODE1)
-    stopped = visible._replace(stopped="no quorum")
+    outage_view = visible._replace(stopped="no quorum")
     working = GraphReading(rate_text(4), "", "cluster")
-    assert drawn(COMMITS, visible).reading == drawn(COMMITS, stopped._replace(focus_s=(1, 2))).reading == working
-    assert drawn(COMMITS, stopped).reading == GraphReading(rate_text(0), "no quorum", is_critical=True)
+    assert (
+        draw_graph(COMMITS, visible).reading
+        == draw_graph(COMMITS, outage_view._replace(focus_s=(1, 2))).reading
+        == working
+    )
+    assert draw_graph(COMMITS, outage_view).reading == GraphReading(rate_text(0), "no quorum", is_critical=True)
 
 
-def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
-    graph = drawn(LAG, data(SPIKE, "7 7"))
+def test_legend_has_value_baseline_and_peak_per_member() -> None:
+    graph = draw_graph(LAG, data(SPIKE, "7 7"))
     first = ("node1", 2, 2, 9, False)
     second = ("node2", None, None, 7, False)
     for leader, expected in (
@@ -138,41 +142,44 @@ def test_legend_has_value_usual_value_and_peak_of_each_member() -> None:
         ("node2", [first, (*second[:-1], True)]),
     ):
         assert [(row.line.name, *row[1:]) for row in graph.legend_rows(leader)] == expected
-    assert [graph.sample_of(shown.line, is_peak=True) for shown in graph.lines] == [(130, 9), (100, 7)]
-    assert [graph.sample_of(shown.line, is_peak=False) for shown in graph.lines] == [(160, 2), None]
+    assert [graph.sample_of(entry.line, is_peak=True) for entry in graph.lines] == [(130, 9), (100, 7)]
+    assert [graph.sample_of(entry.line, is_peak=False) for entry in graph.lines] == [(160, 2), None]
     graph.update(data(SPIKE, focus_s=(125, 135), unusual=[(125, 140)]))
     assert ([row.usual for row in graph.legend_rows(None)], graph.reading.point) == ([1], (130, 9))
-    assert len(drawn(replace(LAG, is_of_followers=False), data(SPIKE)).legend_rows("node0")) == 1
+    assert len(draw_graph(replace(LAG, is_of_followers=False), data(SPIKE)).legend_rows("node0")) == 1
 
 
-def test_pointer_and_axis_follow_the_lines_that_are_shown() -> None:
+def test_cursor_and_axis_follow_visible_lines() -> None:
     visible = data(SPIKE, "- - - - - 4", scale=SCALE._replace(width_px=15))
-    both = drawn(LAG, visible)
-    isolated = drawn(LAG, visible, "node2")
-    assert [(graph.sample_time(126 * NS) / NS, graph.axis.top) for graph in (both, isolated)] == [(130, 20), (125, 6)]
-    between = drawn(LAG, data(SPIKE, scale=TimeScale(126 * NS, 129 * NS, 60)))
+    both = draw_graph(LAG, visible)
+    isolated_graph = draw_graph(LAG, visible, "node2")
+    assert [(graph.sample_time(126 * NS) / NS, graph.axis.top) for graph in (both, isolated_graph)] == [
+        (130, 20),
+        (125, 6),
+    ]
+    between = draw_graph(LAG, data(SPIKE, scale=TimeScale(126 * NS, 129 * NS, 60)))
     assert len(between.lines) == 1
     assert between.sample_time(127 * NS) == 127 * NS
     assert between.axis.top == 20
-    assert drawn(LAG, data("0.1 0.25")).axis.top == pytest.approx(0.3)
+    assert draw_graph(LAG, data("0.1 0.25")).axis.top == pytest.approx(0.3)
 
 
 def test_gap_is_marked_unless_something_explains_it() -> None:
     line = "1 1 - - - - - - - - - 1 1"
-    graph = drawn(LAG, data(line))
+    graph = draw_graph(LAG, data(line))
     assert list(graph.gaps([(100, 130), (130, 160)])) == [(105, 155)]
     assert not list(graph.gaps([(1, 2), (110, 150)]))
-    assert not list(drawn(LAG, data(line, state=off((110, None)))).gaps([]))
-    assert not list(drawn(RARE, data(line)).gaps([]))
+    assert not list(draw_graph(LAG, data(line, state=off((110, None)))).gaps([]))
+    assert not list(draw_graph(RARE, data(line)).gaps([]))
 
 
-def test_lag_in_the_list_is_that_of_the_cards() -> None:
+def test_listed_lag_matches_cards() -> None:
     visible = data(FLAT, FLAT, card_state=LED_BY_NODE1)
     assert graph_overview(LAG, visible, visible.periods[0].series.keys()).value == "0"
 
 
 @pytest.mark.parametrize(("stepped_down_s", "expected"), [(50, "9"), (150, "4"), (170, "9")])
-def test_list_leaves_out_the_mean_of_a_leadership_that_has_ended(stepped_down_s: int, expected: str) -> None:
+def test_list_omits_mean_of_former_leader(stepped_down_s: int, expected: str) -> None:
     leading = msgspec.structs.replace(LED_BY_NODE1.role_spans["node1"][-1], since_ns=0)
     following = msgspec.structs.replace(LED_BY_NODE1.role_spans["node2"][-1], since_ns=stepped_down_s * NS)
     visible = data("9 " * 12, FLAT, kind="mean", state=ClusterState(role_spans={"node1": (leading, following)}))
@@ -234,16 +241,16 @@ def test_sparkline_has_the_highest_value_while_it_is_current(visible: VisibleDat
     st.sampled_from((None, False, True)),
 )
 @example("lag", "", 102, 1, None)
-def test_any_range_has_an_axis_and_the_legend_agrees_with_the_list(
+def test_any_range_has_axis_and_consistent_legend(
     kind: SeriesKind, line: str, since_s: int, length_s: int, is_log: bool | None
 ) -> None:
     span_s = since_s, since_s + length_s
     visible = data(f"1 {line}", kind=kind, scale=TimeScale(span_s[0] * NS, span_s[1] * NS, 60), focus_s=span_s)
     keys = visible.periods[0].series.keys()
     definition = replace(next(iter(metric_graphs(keys, visible.state)), LAG), is_log=is_log)
-    graph = drawn(definition, visible)
-    listed = graph_overview(definition, visible, keys)
+    graph = draw_graph(definition, visible)
+    overview = graph_overview(definition, visible, keys)
     assert graph.axis.low < graph.axis.top
     assert all(first_s < last_s or first_s >= 160 for first_s, last_s in graph.gaps(()))
     for row in graph.legend_rows(None):
-        assert kind == "counter" or row.value == (None if listed.is_old else float(listed.value))
+        assert kind == "counter" or row.value == (None if overview.is_old else float(overview.value))

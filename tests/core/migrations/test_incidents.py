@@ -1,4 +1,4 @@
-"""The incidents of 0.2.0, in events and in checkpoints."""
+"""Tests for migrating version 0.2.0 incidents in events and checkpoints."""
 
 import json
 from contextlib import suppress
@@ -58,7 +58,7 @@ def test_summary_keeps_the_ending_and_the_count_of_outages() -> None:
 
 
 @pytest.mark.parametrize("key", [*OLD, "until_ns", "back_ns", "lingers_ns", "times", "ending", "severity", "faults"])
-def test_hostile_value_is_rejected_or_can_be_shown(key: str) -> None:
+def test_malicious_value_is_rejected_or_displayable(key: str) -> None:
     state = three_live().state
     checkpoint = json.loads(decompress(store(state), MAX_STATE_BYTES))
     del checkpoint["recent_findings"]
@@ -67,10 +67,12 @@ def test_hostile_value_is_rejected_or_can_be_shown(key: str) -> None:
         with suppress(msgspec.MsgspecError):
             incidents.append(from_event(OLD | {key: value}))
         with suppress(CheckpointError):
-            restored = restore(compress(json.dumps(checkpoint | {"open_incidents": [OLD | {key: value}]}).encode(), 1))
+            restored_state = restore(
+                compress(json.dumps(checkpoint | {"open_incidents": [OLD | {key: value}]}).encode(), 1)
+            )
             incidents += (
-                *restored.open_incidents,
-                *apply_observation(restored, tick(state.now_ns + NS))[0].open_incidents,
+                *restored_state.open_incidents,
+                *apply_observation(restored_state, tick(state.now_ns + NS))[0].open_incidents,
             )
         for incident in incidents:
             assert incident_row(incident, state.now_ns).incident.record()
@@ -88,10 +90,10 @@ def test_hostile_value_is_rejected_or_can_be_shown(key: str) -> None:
 )
 def test_stored_outage_keeps_its_certainty(flags: dict[str, object], certainty: Certainty) -> None:
     outage = {"began_ns": [1, 2], "lasted_ns": 3, **flags}
-    quoted = msgspec.json.encode(outage).decode()
-    fault = {"cause": "silent", "since_ns": 1, "is_probable": True, "detail": quoted}
-    stored = msgspec.json.encode({"subject": "health", "opened_ns": 1, "outages": [outage], "faults": [fault]})
-    restored = restore_fact(upgrade_fact(SerializedBody("Incident", msgspec.Raw(stored))))
-    assert isinstance(restored, Incident)
-    assert restored.outages == (Outage(TimeBounds(1, 2), 3, certainty=certainty),)
-    assert restored.main.detail == quoted
+    outage_json = msgspec.json.encode(outage).decode()
+    fault = {"cause": "silent", "since_ns": 1, "is_probable": True, "detail": outage_json}
+    incident_json = msgspec.json.encode({"subject": "health", "opened_ns": 1, "outages": [outage], "faults": [fault]})
+    incident = restore_fact(upgrade_fact(SerializedBody("Incident", msgspec.Raw(incident_json))))
+    assert isinstance(incident, Incident)
+    assert incident.outages == (Outage(TimeBounds(1, 2), 3, certainty=certainty),)
+    assert incident.main.detail == outage_json

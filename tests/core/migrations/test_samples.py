@@ -15,22 +15,22 @@ def tail(origin: str) -> SeriesTail:
 
 
 def test_mixed_latency_is_labelled() -> None:
-    mixed = SeriesKey("peer", "node2", "p50")
+    mixed_key = SeriesKey("peer", "node2", "p50")
     append_entries = SeriesKey("peer", "node3", "p50")
-    stored = msgspec.msgpack.encode([(mixed, tail("node1 mixture")), (append_entries, tail("node1 append_entries"))])
+    blob = msgspec.msgpack.encode([(mixed_key, tail("node1 mixture")), (append_entries, tail("node1 append_entries"))])
 
-    series = restore_series([upgrade_samples(stored, 73)])
+    series = restore_series([upgrade_samples(blob, 73)])
 
-    assert series.keys() == [msgspec.structs.replace(mixed, rpc=ALL_RPCS), append_entries]
+    assert series.keys() == [msgspec.structs.replace(mixed_key, rpc=ALL_RPCS), append_entries]
 
 
 @pytest.mark.parametrize(("kind", "fold_version"), [("messages", 73), ("held", 83)])
 def test_obsolete_series_is_dropped(kind: str, fold_version: int) -> None:
-    stored = msgspec.msgpack.encode([({"kind": kind, "name": "", "stat": "value"}, tail("node1 "))])
+    blob = msgspec.msgpack.encode([({"kind": kind, "name": "", "stat": "value"}, tail("node1 "))])
 
-    assert not restore_series([upgrade_samples(stored, fold_version)]).keys()
+    assert not restore_series([upgrade_samples(blob, fold_version)]).keys()
 
 
-@pytest.mark.parametrize("stored", [b"", b"nonsense", msgspec.msgpack.encode([({}, {})])])
-def test_invalid_samples_are_unchanged(stored: bytes) -> None:
-    assert upgrade_samples(stored, 45) == stored
+@pytest.mark.parametrize("blob", [b"", b"nonsense", msgspec.msgpack.encode([({}, {})])])
+def test_invalid_samples_are_unchanged(blob: bytes) -> None:
+    assert upgrade_samples(blob, 45) == blob

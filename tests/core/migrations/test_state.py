@@ -1,4 +1,4 @@
-"""Migrations of the cluster state, and the fallback if they do not help."""
+"""Tests for cluster state migrations and the fallback for unknown formats."""
 
 import json
 
@@ -58,17 +58,17 @@ def test_oversized_baseline_is_rejected(current_json: bytes) -> None:
 
 
 def test_roles_survive_unknown_layout(current_json: bytes) -> None:
-    stored = packed(json.loads(current_json) | {"observers": {"a": {}}})
+    checkpoint = packed(json.loads(current_json) | {"observers": {"a": {}}})
 
-    assert restore_roles(stored, FOLD_VERSION + 1) == three_live().state.role_spans
+    assert restore_roles(checkpoint, FOLD_VERSION + 1) == three_live().state.role_spans
 
 
 @pytest.mark.parametrize("fold_version", [1, FOLD_VERSION + 1])
 @pytest.mark.parametrize("outages", [7, [None], [{}]])
 def test_unknown_format_falls_back(current_json: bytes, fold_version: int, outages: object) -> None:
-    stored = packed(json.loads(current_json) | {"outages": outages})
+    checkpoint = packed(json.loads(current_json) | {"outages": outages})
 
-    state = restore_checked(stored, fold_version)
+    state = restore_checked(checkpoint, fold_version)
 
     assert state.members
-    assert state == restore_foreign(stored)
+    assert state == restore_foreign(checkpoint)

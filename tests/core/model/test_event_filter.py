@@ -1,4 +1,4 @@
-"""Words and patterns that events are searched for."""
+"""Tests for searching events by word and by regular expression."""
 
 import sqlite3
 import unicodedata
@@ -94,9 +94,9 @@ def test_tokens_match_sqlite() -> None:
     signs = [chr(code) for code in codes if code != 0x130 and unicodedata.category(chr(code)) != "Cn"]
     for number, sign in enumerate(signs, 1):
         connection.execute("INSERT INTO text (rowid, words) VALUES (?, ?)", (number, f"a{sign}b"))
-    found: dict[int, list[str]] = {}
+    sqlite_tokens: dict[int, list[str]] = {}
     for number, term in connection.execute("SELECT doc, term FROM token ORDER BY doc, offset"):
-        found.setdefault(number, []).append(term)
+        sqlite_tokens.setdefault(number, []).append(term)
     connection.close()
-    differing = [sign for number, sign in enumerate(signs, 1) if tokens(f"a{sign}b") != found[number]]
+    differing = [sign for number, sign in enumerate(signs, 1) if tokens(f"a{sign}b") != sqlite_tokens[number]]
     assert differing == []

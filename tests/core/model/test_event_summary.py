@@ -1,4 +1,4 @@
-"""The summary of an event is one line."""
+"""Tests for one-line event summaries."""
 
 import pytest
 
@@ -128,7 +128,7 @@ def test_summary_of_inferred_events(event_type: str, body: Fact, expected: str) 
 
 def test_summary_of_server_text_is_one_short_line() -> None:
     message = decode('{"type":"error","data":{"error":"a\\r\\n\\u001b[31mb\\u202ec\\u0000 ' + "x" * 1_000 + '"}}')
-    found = line("error", message.body)
-    assert found.startswith("a [31mb c x")
-    assert len(found) == MAX_CHARACTERS
-    assert found.endswith("…")
+    summary_line = line("error", message.body)
+    assert summary_line.startswith("a [31mb c x")
+    assert len(summary_line) == MAX_CHARACTERS
+    assert summary_line.endswith("…")

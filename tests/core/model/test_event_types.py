@@ -1,4 +1,4 @@
-"""Each type of event has a short explanation."""
+"""Tests for event type explanations."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""docs/reference/events.md and the code agree."""
+"""Check that docs/reference/events.md matches the code."""
 
 import re
 from pathlib import Path
@@ -18,5 +18,5 @@ def test_each_event_type_is_documented_with_its_severity(event_type: str, severi
 
 
 def test_documented_event_types_exist() -> None:
-    named = {name for row in ROWS if len(row) > 4 for name in re.findall(r"`(\w+)`", row[1])}
-    assert named == EVENT_TYPES.keys()
+    documented_types = {name for row in ROWS if len(row) > 4 for name in re.findall(r"`(\w+)`", row[1])}
+    assert documented_types == EVENT_TYPES.keys()

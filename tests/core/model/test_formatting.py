@@ -1,4 +1,4 @@
-"""Amounts, durations and times: one style each, correct at the borders between units, and never broken across lines."""
+"""Tests for formatting amounts, durations and times, including unit boundaries and non-breaking spaces."""
 
 import math
 import re
@@ -113,10 +113,10 @@ def test_duration_is_close_to_its_value_and_no_part_overflows(duration_ns: int) 
 @given(amount=st.floats(-1e300, 1e300))
 @example(amount=5e-324)
 def test_any_amount_is_short_and_only_zero_is_0(text: Callable[[float], str], amount: float) -> None:
-    found = text(amount)
-    assert len(found) < 35
-    assert (split_unit(found)[0] == "0") == (amount == 0)
-    assert plain_numbers(found).startswith("-") == (amount < 0)
+    output = text(amount)
+    assert len(output) < 35
+    assert (split_unit(output)[0] == "0") == (amount == 0)
+    assert plain_numbers(output).startswith("-") == (amount < 0)
 
 
 @pytest.mark.parametrize("text", AMOUNTS)

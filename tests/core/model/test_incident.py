@@ -1,4 +1,4 @@
-"""What an incident says about its outages."""
+"""Tests for how incidents describe their outages."""
 
 import pytest
 from msgspec.structs import replace
@@ -23,8 +23,8 @@ def test_effect_of_an_outage_says_how_certain_it_is(outage: Outage, effect: str)
     assert outage.effect == effect
 
 
-def test_outage_is_the_worst_part_of_an_incident_unless_data_was_lost() -> None:
-    stopped = incident_of("stopped", ["node1"], 10 * NS, 41 * NS, outages=(OUTAGE,))
-    lost = incident_of("data_lost", ["node1"], 41 * NS, 50 * NS)
-    assert stopped.worst_outage.startswith("writes were stopped for 29")
-    assert replace(stopped, faults=stopped.faults + lost.faults).worst_outage == ""
+def test_only_data_loss_outranks_outage() -> None:
+    stop_incident = incident_of("stopped", ["node1"], 10 * NS, 41 * NS, outages=(OUTAGE,))
+    data_loss = incident_of("data_lost", ["node1"], 41 * NS, 50 * NS)
+    assert stop_incident.worst_outage.startswith("writes were stopped for 29")
+    assert replace(stop_incident, faults=stop_incident.faults + data_loss.faults).worst_outage == ""

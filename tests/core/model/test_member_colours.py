@@ -1,4 +1,4 @@
-"""The colours of members."""
+"""Tests for the member colour palette."""
 
 from helios_desktop.core.model.member_colours import member_colours
 

@@ -1,4 +1,4 @@
-"""Long member names lose what they share, and never what differs."""
+"""Tests for shortening member names while keeping them distinct."""
 
 import pytest
 
@@ -32,7 +32,9 @@ def test_sentence_keeps_its_punctuation_and_other_domains() -> None:
     assert short_names(AWS).shorten(text) == f"ip-10-0-12-214's disk is slow, says ip-10-0-13-87. Ask x.{DOMAIN}.org."
 
 
-@pytest.mark.parametrize(("room", "shown"), [(30, "production-etcd-a-primary"), (12, "…d-a-primary"), (6, "…a-pr…")])
-def test_common_prefix_is_cut_before_the_difference(room: int, shown: str) -> None:
+@pytest.mark.parametrize(
+    ("width", "expected"), [(30, "production-etcd-a-primary"), (12, "…d-a-primary"), (6, "…a-pr…")]
+)
+def test_common_prefix_is_cut_before_the_difference(width: int, expected: str) -> None:
     names = ["production-etcd-a-primary", "production-etcd-b-primary"]
-    assert short_names(names).fit(names[0], lambda text: len(text) <= room) == shown
+    assert short_names(names).fit(names[0], lambda text: len(text) <= width) == expected

@@ -1,4 +1,4 @@
-"""Rows with a duration, as `Timeline.periods` returns them. Times are in epoch seconds; an end of None lasts."""
+"""Factories for `Timeline.periods` rows. Times are epoch seconds, and an end of None means ongoing."""
 
 from typing import Any
 
@@ -29,9 +29,11 @@ def fault(cause: str, node: str, since_s: int, until_s: int | None, **fields: An
 
 def outage(since_s: int, until_s: int, **fields: Any) -> Row:
     """Return an outage that may have been 2 s longer at each end. Without a duration, writes may only have paused."""
-    found = Outage(TimeBounds((since_s - 2) * NS, since_s * NS), until_s * NS, (until_s + 2) * NS, **fields)
+    write_outage = Outage(TimeBounds((since_s - 2) * NS, since_s * NS), until_s * NS, (until_s + 2) * NS, **fields)
     if since_s == until_s:
-        return period("pause", since_s, until_s, outage=found)
+        return period("pause", since_s, until_s, outage=write_outage)
     incident = incident_of("no_leader")
     severity = Severity.CRITICAL
-    return period("outage", since_s, until_s, RowKind.OUTAGES, incident=incident, outage=found, severity=severity)
+    return period(
+        "outage", since_s, until_s, RowKind.OUTAGES, incident=incident, outage=write_outage, severity=severity
+    )

@@ -1,4 +1,4 @@
-"""Random streams of messages, each with a word that identifies it."""
+"""Random message streams in which each message contains a unique search marker."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -19,17 +19,20 @@ def message(name: str, place: int) -> tuple[str, dict[str, Any]]:
         return "state_change", {"old_state": "Follower", "new_state": name, "term": 100 + place}
     if name in ("added", "removed"):
         return "peer_change", {"event_type": name, "peer_id": "node4", "peer_address": "node4:7000"}
-    own: dict[str, dict[str, Any]] = {"snapshot": {"index": 48_000 + place}, "error": {"error": f"failure {place % 3}"}}
-    return name, EXAMPLES.get(name, {}) | own.get(name, {})
+    payloads: dict[str, dict[str, Any]] = {
+        "snapshot": {"index": 48_000 + place},
+        "error": {"error": f"failure {place % 3}"},
+    }
+    return name, EXAMPLES.get(name, {}) | payloads.get(name, {})
 
 
 def played(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
     """Return the observations, and the word that only each message has that is not periodic."""
     driver = Guide()
-    words = []
+    markers = []
     for place, (name, pause_s) in enumerate(stream):
         driver.frame(GATEWAY, *message(name, place), mark=f"mark{place}x")
-        words += [f"mark{place}x"] if name in NOTABLE else []
+        markers += [f"mark{place}x"] if name in NOTABLE else []
         driver.wait(pause_s)
     driver.tick()
-    return driver.observations, words
+    return driver.observations, markers

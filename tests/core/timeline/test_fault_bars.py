@@ -1,4 +1,4 @@
-"""The bars of the faults, and the times that *usually* leaves out."""
+"""Tests for fault bars and the periods excluded from graph baselines."""
 
 import math
 
@@ -21,11 +21,11 @@ from tests.core.timeline.periods import fault, outage, period
         (outage(3, 9), (), "no writes", True),
     ],
 )
-def test_word_and_colour(row: Row, nodes: tuple[str, ...], word: str, is_critical: bool) -> None:
+def test_label_and_colour(row: Row, nodes: tuple[str, ...], word: str, is_critical: bool) -> None:
     assert fault_bars([row]) == [(3 * NS, 9 * NS, nodes, word, is_critical, row)]
 
 
-def test_only_trouble_has_a_bar_but_a_rise_in_latency_is_unusual_too() -> None:
+def test_latency_spike_is_unusual_but_has_no_bar() -> None:
     standing = fault("other_cluster", "a", 1, None)
     mild = fault("slow_replication", "a", 1, 9, severity=Severity.NOTICE)
     rows = [standing, mild, outage(5, 5), period("no_data", 1, 9), period("latency_rise", 20, None)]

@@ -1,4 +1,4 @@
-"""The typed filter: every filter has a text that means the same, and words are completed."""
+"""Tests for parsing, formatting and autocompleting filter queries."""
 
 from contextlib import suppress
 from zoneinfo import ZoneInfo
@@ -42,11 +42,11 @@ FILTERS = st.builds(
 
 @pytest.mark.slow
 @given(FILTERS)
-def test_text_of_a_filter_means_the_same_filter(chosen: EventFilter) -> None:
-    read = parse_filter(filter_text(chosen))
+def test_filter_text_round_trip(event_filter: EventFilter) -> None:
+    parsed_filter = parse_filter(filter_text(event_filter))
     # `\/` and `/` are the same expression.
-    assert replace(read, pattern="") == replace(chosen, pattern="")
-    assert read.pattern == chosen.pattern.replace(r"\/", "/")
+    assert replace(parsed_filter, pattern="") == replace(event_filter, pattern="")
+    assert parsed_filter.pattern == event_filter.pattern.replace(r"\/", "/")
 
 
 @given(TEXT)
@@ -56,8 +56,8 @@ def test_any_text_is_a_filter_or_an_error(text: str) -> None:
 
 
 def test_text_reads_like_a_search() -> None:
-    chosen = parse_filter("node:node3 type:leader_change severity:critical topic:latency -source:node1 election")
-    assert chosen == EventFilter(
+    event_filter = parse_filter("node:node3 type:leader_change severity:critical topic:latency -source:node1 election")
+    assert event_filter == EventFilter(
         types=frozenset({"leader_change"}) | types_of(Topic.LATENCY),
         text="election",
         severities=frozenset({Severity.CRITICAL}),
@@ -71,7 +71,7 @@ def test_text_reads_like_a_search() -> None:
 
 
 @pytest.mark.parametrize("text", ["severity:loud", "topic:weather", "since:soon", "/disk/ /full/"])
-def test_unknown_value_is_an_error_with_a_sentence(text: str) -> None:
+def test_unknown_value_error_message(text: str) -> None:
     with pytest.raises(FilterTextError, match=r"\.$"):
         parse_filter(text)
 

@@ -1,4 +1,4 @@
-"""The filter finds what the user reads, in memory and in a recording."""
+"""Tests for searching the displayed row text, in memory and in recordings."""
 
 import json
 from collections import defaultdict
@@ -47,8 +47,8 @@ def test_row_is_found_by_each_word_and_by_its_sentence(
 ) -> None:
     observations = list(read())
     kinds = ALL_KINDS - {RowKind.PERIODIC}
-    with recorded(observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(observations, every=100)):
+    with recorded(observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(observations, every=100)):
             keys_by_text = defaultdict(set)
             for row in rows_of(timeline, Query(kinds)):
                 for text in (*row.text.split(), row.text, row.kind.label, end_words(row)):
@@ -74,8 +74,8 @@ def test_parts_of_words_and_phrases_select_only_their_rows(tmp_path: Path) -> No
         "elections disk": [],
     }
     observations = odd_messages()
-    with recorded(observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(observations)):
+    with recorded(observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(observations)):
             for text, errors in errors_by_text.items():
                 assert [row.rest for row in rows_of(timeline, Query(filter=parse_filter(text)))] == errors, text
 
@@ -101,8 +101,8 @@ def test_word_boundaries(tmp_path: Path, text: str, match: str, other: str) -> N
         driver.frame("node1", "error", {"error": error})
 
     query = Query(frozenset({RowKind.ERRORS}), parse_filter(text))
-    with recorded(driver.observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(driver.observations)):
+    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(driver.observations)):
             assert [row.rest for row in rows_of(timeline, query)] == [match]
 
 
@@ -113,6 +113,6 @@ def test_escaped_cjk_in_raw_message(tmp_path: Path) -> None:
     assert driver.observations[-1].text.isascii()
 
     query = Query(frozenset({RowKind.ERRORS}), parse_filter("已满"))
-    with recorded(driver.observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(driver.observations)):
+    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(driver.observations)):
             assert [row.rest for row in rows_of(timeline, query)] == ["first"]

@@ -1,4 +1,4 @@
-"""A timeline stays right while filters change, its file grows and its memory overflows."""
+"""Tests for timeline updates on filter changes, file growth and event eviction."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -36,7 +36,7 @@ def errors(*texts: str) -> list[Event]:
 
 
 @pytest.mark.slow
-def test_pages_and_counts_have_what_the_filter_selects_wherever_the_events_are(tmp_path: Path) -> None:
+def test_pages_and_counts_match_filter_in_any_storage(tmp_path: Path) -> None:
     driver = three_live()
     for node in ("node1", "node2") * 3:
         driver.wait(4)
@@ -68,7 +68,10 @@ def test_file_that_grows_is_followed(tmp_path: Path) -> None:
         assert timeline.counts(EventFilter())[RowKind.PERIODIC] == 3
         write_journal(
             tmp_path / "a",
-            [msgspec.structs.replace(seen, received_ns=seen.received_ns + 60 * NS) for seen in scenario(4)],
+            [
+                msgspec.structs.replace(observation, received_ns=observation.received_ns + 60 * NS)
+                for observation in scenario(4)
+            ],
         )
         timeline.update()
         assert timeline.counts(EventFilter())[RowKind.PERIODIC] == 7
@@ -98,7 +101,7 @@ def test_events_that_do_not_fit_in_memory_are_not_counted() -> None:
     assert [row.type for row in rows_of(timeline)] == ["start", "error"]
 
 
-def test_faults_are_selected_by_node_severity_and_any_part_of_their_time() -> None:
+def test_faults_filtered_by_node_severity_and_overlap() -> None:
     stop = incident_of("stopped", ["a", "b"], 60 * NS, 180 * NS)
     timeline = Timeline()
     timeline.update(in_memory([Event("incident", 180 * NS, "", "", "a", stop, tick(180 * NS))]))

@@ -1,4 +1,4 @@
-"""What differs has its own row, what repeats shares one, and nothing is lost."""
+"""Tests for grouping repeated and related timeline rows."""
 
 from datetime import UTC
 from itertools import accumulate, pairwise
@@ -27,11 +27,11 @@ KINDS = st.sampled_from(RowKind) | st.sampled_from([RowKind.ERRORS, RowKind.SNAP
 
 
 @given(st.lists(st.tuples(st.sampled_from([0, 1, 200, 301]), KINDS, st.sampled_from("ab")), max_size=25))
-def test_each_row_is_in_one_group_and_only_repeats_share_one(drawn: list[tuple[int, RowKind, str]]) -> None:
-    times_ns = accumulate(pause_s * NS for pause_s, _kind, _text in drawn)
+def test_each_row_is_in_one_group_and_only_repeats_share_one(row_specs: list[tuple[int, RowKind, str]]) -> None:
+    times_ns = accumulate(pause_s * NS for pause_s, _kind, _text in row_specs)
     rows = [
         Row(key=str(number), at_ns=at_ns, kind=kind, type="", subject=text, event=number, is_new_leader=text == "a")
-        for number, (at_ns, (_pause_s, kind, text)) in enumerate(zip(times_ns, drawn, strict=True))
+        for number, (at_ns, (_pause_s, kind, text)) in enumerate(zip(times_ns, row_specs, strict=True))
     ]
     groups = group_repeats(rows[::-1], UTC)
     assert sorted((row for group in groups for row in group.rows), key=lambda row: row.position) == rows
@@ -45,10 +45,10 @@ def test_each_row_is_in_one_group_and_only_repeats_share_one(drawn: list[tuple[i
     for first, second in pairwise(row for row in rows if row.kind is RowKind.SNAPSHOTS):
         between = {row.kind for row in rows[first.event : second.event]}
         assert (group_of[first] == group_of[second]) is between.isdisjoint(LANDMARKS)
-    for shown, own in groups:
-        assert {row.kind for row in own} == {shown.kind}
-        assert len(own) == 1 or shown.kind not in LANDMARKS - {RowKind.ELECTIONS}
-        assert len({row.text for row in own}) == 1 or shown.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS}
+    for group_row, member_rows in groups:
+        assert {row.kind for row in member_rows} == {group_row.kind}
+        assert len(member_rows) == 1 or group_row.kind not in LANDMARKS - {RowKind.ELECTIONS}
+        assert len({row.text for row in member_rows}) == 1 or group_row.kind in {RowKind.SNAPSHOTS, RowKind.ELECTIONS}
 
 
 def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -> None:
@@ -57,8 +57,8 @@ def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -
         node, role, term = change.split()
         driver.wait(1)
         driver.frame(f"node{node}", "state_change", {"old_state": "", "new_state": role, "term": int(term)})
-    with recorded(driver.observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(driver.observations)):
+    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(driver.observations)):
             groups = group_repeats(rows_of(timeline, Query(frozenset({RowKind.ELECTIONS}))), UTC)
             assert [group.row.text for group in groups] == [
                 "node1 became candidate, term 4",
@@ -79,17 +79,17 @@ def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -
 )
 def test_minus_excludes_a_word(tmp_path: Path, text: str, left: list[str]) -> None:
     driver = three_live()
-    chosen = parse_filter(text)
+    event_filter = parse_filter(text)
     for error in ("disk full", "disk slow", "full queue"):
         driver.frame("node1", "error", {"error": error})
-    assert parse_filter(filter_text(chosen)) == chosen
-    with recorded(driver.observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(driver.observations)):
-            assert timeline.counts(chosen)[RowKind.ERRORS] == len(left)
-            assert [row.rest for row in rows_of(timeline, Query(frozenset({RowKind.ERRORS}), chosen))] == left
+    assert parse_filter(filter_text(event_filter)) == event_filter
+    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(driver.observations)):
+            assert timeline.counts(event_filter)[RowKind.ERRORS] == len(left)
+            assert [row.rest for row in rows_of(timeline, Query(frozenset({RowKind.ERRORS}), event_filter))] == left
 
 
-def test_neighbours_share_a_row_unless_they_last_or_are_separate_elections() -> None:
+def test_neighbours_grouped_except_periods_and_elections() -> None:
     def texts(kind: RowKind, duration_ns: int | None = None, *, has_older: bool = False) -> list[str]:
         rows = (
             Row(key=str(at_s), at_ns=at_s * NS, kind=kind, type="", subject="a", event=at_s, duration_ns=duration_ns)
@@ -105,15 +105,15 @@ def test_neighbours_share_a_row_unless_they_last_or_are_separate_elections() -> 
     assert group_repeats([], UTC, has_older=True) == []
 
 
-def test_messages_that_are_not_understood_share_a_row_per_node_and_type(tmp_path: Path) -> None:
+def test_unrecognized_messages_grouped_by_node_and_type(tmp_path: Path) -> None:
     driver = three_live()
     for number in range(3):
         driver.now_ns += 2 * REPEAT_NS
         for node, message_type in (("node1", "keepalive"), ("node2", "keepalive"), ("node1", "snapshot")):
             driver.frame(node, message_type, {"number": number})
         driver.text("node1", "{" * (number + 1))
-    with recorded(driver.observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(driver.observations)):
+    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(driver.observations)):
             groups = group_repeats([row for row in rows_of(timeline) if row.is_unread], UTC, has_older=True)
             assert sorted(group.row.subject for group in groups) == [
                 "node1 sent an unreadable message 3 times:",
@@ -134,8 +134,8 @@ def test_possible_pause_of_writes_joins_its_election(won_s: int, is_joined: bool
         return {plain_numbers(group.row.text) for group in groups}
 
     apart = {"won in term 2", "pause"}
-    joined = {"won in term 2. Writes may have paused for up to 4.0 s."}
-    assert texts(outage(100, 100)) == (joined if is_joined else apart)
+    joined_texts = {"won in term 2. Writes may have paused for up to 4.0 s."}
+    assert texts(outage(100, 100)) == (joined_texts if is_joined else apart)
     assert texts(period("pause", 100, 101, outage=outage(100, 101).outage)) == apart
 
 
@@ -166,11 +166,11 @@ def test_mixed_flood_is_bundled_per_server_type_and_error(text: str, count: int)
 def test_outages_and_new_leaders_are_the_last_rows_to_be_dropped() -> None:
     lesser = [period(f"fault {second}", second, second + 1, RowKind.FAULTS) for second in range(0, 600, 100)]
     won = Row(key="won", at_ns=800 * NS, kind=RowKind.ELECTIONS, type="leader_change", subject="a", is_new_leader=True)
-    kept = most_important(group_repeats([*lesser, won, outage(900, 950)], UTC), 2)
-    assert [group.row.type for group in kept] == ["leader_change", "outage"]
+    kept_rows = most_important(group_repeats([*lesser, won, outage(900, 950)], UTC), 2)
+    assert [group.row.type for group in kept_rows] == ["leader_change", "outage"]
 
 
-def test_election_with_status_off_gets_no_second_row_when_statuses_return() -> None:
+def test_resubscribe_does_not_duplicate_election_row() -> None:
     driver = three_live()
 
     def subscribe(topics: frozenset[Topic]) -> None:

@@ -1,4 +1,4 @@
-"""At any past time, headline, cards, lanes and rows agree: on real recordings, random faults and the demo."""
+"""Tests that the headline, cards, lanes and rows agree at every point in history."""
 
 import re
 from collections.abc import Sequence
@@ -38,7 +38,7 @@ def count_corrections(observations: Sequence[Observation]) -> int:
             states.append(projection.state)
     end = projection.state
     timeline.update(LiveFeed().take(projection.log, end, end.now_ns))
-    listed = timeline.newest(Query(), 10_000)
+    listed_rows = timeline.newest(Query(), 10_000)
     periods = timeline.periods()
     leads = leadership_intervals(end)
     corrections = 0
@@ -47,19 +47,21 @@ def count_corrections(observations: Sequence[Observation]) -> int:
         health = historical_health(state, at_ns, periods, end).health
         cards = cards_of(state, health, at_ns, TimeStyle.UTC)
         rows = [
-            row for row in listed if row.incident and row.at_ns <= at_ns <= (at_ns if row.is_lasting else row.until_ns)
+            row
+            for row in listed_rows
+            if row.incident and row.at_ns <= at_ns <= (at_ns if row.is_lasting else row.until_ns)
         ]
         faults, outages = ([row for row in rows if row.kind is kind] for kind in (RowKind.FAULTS, RowKind.OUTAGES))
         is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
         assert bool(faults or outages) <= is_wrong <= bool(rows), health.text
         assert not re.search(r"\b(is|are|has|does|work)\b", health.headline)
-        blamed = {node for row in faults for node in row.nodes} & state.nodes.keys()
-        assert blamed <= {card.node for card in cards if card.is_lost or card.has_problem}
+        blamed_nodes = {node for row in faults for node in row.nodes} & state.nodes.keys()
+        assert blamed_nodes <= {card.node for card in cards if card.is_lost or card.has_problem}
         # A fault ends when the process starts, but the gateway's error is the last message until the first status.
-        marked = [card for card in cards if card.is_lost or (card.has_problem and card.state != "Error")]
-        assert all(any(card.node in row.nodes for row in rows) for card in marked)
+        marked_cards = [card for card in cards if card.is_lost or (card.has_problem and card.state != "Error")]
+        assert all(any(card.node in row.nodes for row in rows) for card in marked_cards)
         if len(rows) == 1:
-            assert all(node in health.headline for node in blamed if node in rows[0].subject)
+            assert all(node in health.headline for node in blamed_nodes if node in rows[0].subject)
         if outages:
             assert health.level is Health.CRITICAL
             assert health.writes in (Writes.STOPPED, Writes.UNKNOWN)
@@ -88,7 +90,7 @@ def test_everything_agrees_on_random_faults(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_everything_agrees_on_the_demo_although_its_spike_was_found_late(seed: int) -> None:
+def test_demo_is_consistent_despite_late_spike_detection(seed: int) -> None:
     simulation = Simulation(seed=seed, nodes=3, is_stable=True)
-    past = DemoHistory(simulation, now_ns=lambda: 1_800_000_000 * NS, speed=1, on_present=lambda: None)
-    assert count_corrections(list(past.observations)) > 0
+    history = DemoHistory(simulation, now_ns=lambda: 1_800_000_000 * NS, speed=1, on_present=lambda: None)
+    assert count_corrections(list(history.observations)) > 0

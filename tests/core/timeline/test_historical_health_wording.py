@@ -1,4 +1,4 @@
-"""Each headline and sentence about a past time. The rows decide, whatever health was recorded."""
+"""Tests for historical health messages, in which timeline rows override the recorded health."""
 
 from typing import Any
 
@@ -34,7 +34,9 @@ def cluster(writes: int = 1, silent: tuple[str, ...] = ()) -> ReducerDriver:
     return driver
 
 
-def told(*rows: Row, driver: ReducerDriver | None = None, latest: ClusterState | None = None) -> HistoricalHealth:
+def health_from_rows(
+    *rows: Row, driver: ReducerDriver | None = None, latest: ClusterState | None = None
+) -> HistoricalHealth:
     return historical_health((driver or cluster()).state, NOW * NS, rows, latest or ClusterState())
 
 
@@ -65,7 +67,7 @@ def told(*rows: Row, driver: ReducerDriver | None = None, latest: ClusterState |
     ],
 )
 def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: str) -> None:
-    health = told(row).health
+    health = health_from_rows(row).health
     assert health.level == level
     assert health.headline == headline
     assert plain_numbers(health.detail) == detail
@@ -81,18 +83,18 @@ def test_headline_and_sentences(row: Row, level: Health, headline: str, detail: 
         ({"certainty": Certainty.LOCAL}, LED, "The watched part of the cluster could not write", Writes.UNKNOWN),
     ],
 )
-def test_outage_claims_only_what_is_proved(fields: dict[str, Any], leader: str, headline: str, writes: Writes) -> None:
-    health = told(outage(NOW - 9, NOW - 1), outage(*AROUND, **fields)).health
+def test_outage_text_reflects_certainty(fields: dict[str, Any], leader: str, headline: str, writes: Writes) -> None:
+    health = health_from_rows(outage(NOW - 9, NOW - 1), outage(*AROUND, **fields)).health
     assert health.level == Health.CRITICAL
     assert health.writes == writes
     assert health.headline == headline
     assert health.detail == f"{leader} {headline}."
 
 
-def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
+def test_lost_member_precedes_other_problems() -> None:
     stop = fault("stopped", "node3", NOW - 9, None)
     slow = fault("slow_replication", "node2", *AROUND)
-    health, duration, incident = told(outage(*AROUND), slow, stop)
+    health, duration, incident = health_from_rows(outage(*AROUND), slow, stop)
     assert health.headline == "node3 was down"
     assert duration == "for 1 s so far"
     assert incident == stop.incident
@@ -100,7 +102,7 @@ def test_lost_member_is_the_headline_and_other_trouble_follows() -> None:
     assert health.detail == f"{SLOW}. {LED} Writes were stopped."
     members = [(member.label, member.is_lost, member.is_stopped) for member in health.members.values()]
     assert members == [("", False, False), ("Slow", False, False), ("Down", True, True)]
-    assert told(slow).duration == "for 10 s"
+    assert health_from_rows(slow).duration == "for 10 s"
 
 
 def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
@@ -108,41 +110,51 @@ def test_cards_of_a_partition_and_of_a_probable_stop() -> None:
         cause="partitioned", node="node2", is_lost=True, since_ns=0, until_ns=NOW * NS, found_ns=0, last_ns=0
     )
     stop = fault("stopped", "node3", *AROUND, is_probable=True, severity=Severity.NOTICE)
-    _leader, cut, stopped = told(fault("partitioned", "node2", *AROUND, spans=(span,)), stop).health.members.values()
+    _leader, cut, stopped_member = health_from_rows(
+        fault("partitioned", "node2", *AROUND, spans=(span,)), stop
+    ).health.members.values()
     assert cut.reachability == Reachability.PARTITIONED
     assert cut.since_ns == AROUND[0] * NS
-    assert stopped.label == "Probably down"
-    assert stopped.is_lost is True
-    assert stopped.is_stopped is False
+    assert stopped_member.label == "Probably down"
+    assert stopped_member.is_lost is True
+    assert stopped_member.is_stopped is False
 
 
-def test_recorded_loss_without_a_row_is_neither_a_fault_nor_healthy() -> None:
-    health = told(driver=cluster(silent=("node3",))).health
+def test_loss_without_row_is_neither_fault_nor_healthy() -> None:
+    health = health_from_rows(driver=cluster(silent=("node3",))).health
     assert health.headline == "No fault was seen"
     assert health.is_partial is True
     assert health.members["node3"].is_lost is False
 
 
-def test_idle_cluster_is_healthy_until_the_last_connection_is_lost() -> None:
+def test_idle_cluster_healthy_until_last_disconnect() -> None:
     driver = cluster(writes=0)
-    health = told(driver=driver).health
+    health = health_from_rows(driver=driver).health
     assert health.headline == HEALTHY
     assert health.writes_text == "No write was seen."
     for node in THREE:
-        assert told(period("connection_lost", *AROUND), driver=driver).health.headline != "Nothing was reported"
+        assert (
+            health_from_rows(period("connection_lost", *AROUND), driver=driver).health.headline
+            != "Nothing was reported"
+        )
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    assert told(period("connection_lost", *AROUND), driver=driver).health.headline == "Nothing was reported"
+    assert health_from_rows(period("connection_lost", *AROUND), driver=driver).health.headline == "Nothing was reported"
 
 
 @pytest.mark.parametrize(("until_ns", "leader"), [(NOW * NS, None), (NOW * NS + 1, "node1")])
 def test_leader_ends_with_its_lane(until_ns: int, leader: str | None) -> None:
     span = LeadershipSpan(leader="node1", term=1, since_ns=0, until_ns=until_ns)
-    assert told(latest=ClusterState(now_ns=2 * until_ns, leaderships=(span,))).health.leader == leader
+    assert health_from_rows(latest=ClusterState(now_ns=2 * until_ns, leaderships=(span,))).health.leader == leader
 
 
-def test_doubts_count_only_the_time_range() -> None:
-    lost = period("connection_lost", 10, 20)
-    rows = [period("no_data", 10, 30), period("monitor_suspended", 20, 40), lost, replace(lost, kind=RowKind.STEPS)]
+def test_caveats_are_limited_to_time_range() -> None:
+    connection_loss = period("connection_lost", 10, 20)
+    rows = [
+        period("no_data", 10, 30),
+        period("monitor_suspended", 20, 40),
+        connection_loss,
+        replace(connection_loss, kind=RowKind.STEPS),
+    ]
     rows += [period("latency_rise", 1, 5), period("latency_rise", 50, 55)]
 
     def between(since_s: int, until_s: int) -> str:
@@ -174,12 +186,14 @@ def loss(cause: str, node: str) -> Row:
         (lost_span("stopped", "a", 25, 30), False),
     ],
 )
-def test_fault_is_a_loss_only_by_evidence_of_its_own_member_cause_and_time(span: FindingSpan, is_lost: bool) -> None:
+def test_loss_requires_matching_member_cause_and_time(span: FindingSpan, is_lost: bool) -> None:
     assert fault("partitioned", "a", 20, 30, spans=(span,)).is_loss is is_lost
 
 
 def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:
-    member = told(fault("slow_replication", "node2", *AROUND), loss("stopped", "node2")).health.members["node2"]
+    member = health_from_rows(fault("slow_replication", "node2", *AROUND), loss("stopped", "node2")).health.members[
+        "node2"
+    ]
     assert member.label == "Down"
     assert member.is_lost is True
 
@@ -187,30 +201,30 @@ def test_card_of_a_slow_member_that_was_stopped_says_stopped() -> None:
 @pytest.mark.parametrize(
     ("cause", "text"), [("silent", "Not responding"), ("partitioned", "Partitioned"), ("frozen", "Unreachable")]
 )
-def test_cause_that_was_found_later_replaces_the_recorded_silence(cause: str, text: str) -> None:
-    health = told(loss(cause, "node3"), driver=cluster(silent=("node3",))).health
+def test_later_diagnosis_replaces_recorded_silence(cause: str, text: str) -> None:
+    health = health_from_rows(loss(cause, "node3"), driver=cluster(silent=("node3",))).health
     assert health.members["node3"].lost_text == text
 
 
 @pytest.mark.parametrize(
     ("since_s", "text"), [(NOW + 1, "Writes may have paused."), (NOW - 1, "Writes were probably stopped.")]
 )
-def test_outage_that_still_lasts_is_in_the_past_tense(since_s: int, text: str) -> None:
+def test_ongoing_outage_uses_past_tense(since_s: int, text: str) -> None:
     row = outage(since_s, NOW + 9, certainty=Certainty.PROBABLE)
     assert row.outage is not None
-    lasting = replace(row, outage=replace(row.outage, ended_ns=None), is_lasting=True)
-    assert told(lasting).health.writes_text == text
+    ongoing_row = replace(row, outage=replace(row.outage, ended_ns=None), is_lasting=True)
+    assert health_from_rows(ongoing_row).health.writes_text == text
 
 
-def test_standing_condition_does_not_prolong_the_loss_of_its_member() -> None:
+def test_long_running_condition_does_not_extend_loss() -> None:
     driver = cluster(silent=("node3",))
-    member = told(loss("duplicate_id", "node3"), driver=driver).health.members["node3"]
+    member = health_from_rows(loss("duplicate_id", "node3"), driver=driver).health.members["node3"]
     assert member.is_lost is False
     assert bool(member.label) is True
-    assert told(fault("partitioned", "node3", *AROUND), driver=driver).health.members["node3"].is_lost
+    assert health_from_rows(fault("partitioned", "node3", *AROUND), driver=driver).health.members["node3"].is_lost
 
 
-def test_members_are_listed_as_unknown_long_after_the_last_status() -> None:
+def test_members_unknown_long_after_last_status() -> None:
     health = historical_health(cluster().state, (NOW + 3_600) * NS, [], ClusterState()).health
     assert health.headline == UNKNOWN
     assert health.detail == UNSEEN

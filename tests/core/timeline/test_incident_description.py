@@ -1,4 +1,4 @@
-"""The stories of real and simulated faults are true, in the right tense, and say nothing twice."""
+"""Tests that incident descriptions are accurate, use the right tense and avoid repetition."""
 
 from datetime import UTC
 from functools import cache
@@ -30,16 +30,16 @@ def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
     """Return the last version of each incident, as a journal stores it, and the last state."""
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")
     state = ClusterState()
-    found: dict[tuple[str, int], Incident] = {}
+    incidents_by_key: dict[tuple[str, int], Incident] = {}
     for observation in run.product:
         state, events = apply_observation(state, observation)
-        found |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
-    return run.truth, msgspec.json.decode(msgspec.json.encode([*found.values()]), type=list[Incident]), state
+        incidents_by_key |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
+    return run.truth, msgspec.json.decode(msgspec.json.encode([*incidents_by_key.values()]), type=list[Incident]), state
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FAULTS)
-def test_description_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
+def test_real_fault_has_evidence_and_correct_elections(name: str) -> None:
     truth, incidents, state = lab_incidents(name)
     descriptions = [describe_incident(incident, state, UTC) for incident in incidents]
     for description in descriptions:
@@ -86,7 +86,7 @@ def test_incident_that_is_over_needs_no_state() -> None:
     assert any(line.message and "has_restarted" in line.message.text for line in description.evidence)
 
 
-def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> None:
+def test_present_tense_only_while_monitoring() -> None:
     _truth, (incident,), state = lab_incidents("peer-certificate-wrong")
     description = describe_incident(incident, state, UTC)
     assert description.title == "n1 is probably stuck after a restart"
@@ -117,7 +117,7 @@ def recorded_descriptions(name: str) -> list[IncidentDescription]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", FAULTS)
-def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -> None:
+def test_real_pause_not_described_as_continued_writes(name: str) -> None:
     truth = lab_incidents(name)[0]
     for description in recorded_descriptions(name):
         since_s, until_s = ((at_ns - truth.zero_ns) / NS for at_ns in description.span_ns)
@@ -125,7 +125,7 @@ def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -
             assert "Writes continued." not in (description.impact.what, description.incident.writes_text)
 
 
-def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() -> None:
+def test_recording_ending_after_fault_has_end_and_impact() -> None:
     (disk,) = recorded_descriptions("killed-follower-and-slow-disk")
     assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
     assert disk.period.endswith("It seemed to be over when the recording stopped.")
@@ -150,7 +150,7 @@ def test_title_and_impact(name: str, title: str, impact: str) -> None:
     assert description.impact.what.startswith(impact)
 
 
-def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None:
+def test_stall_before_election_is_not_leaderless() -> None:
     (description,) = recorded_descriptions("mtu-black-hole")
     assert description.incident.outage is not None
     assert description.incident.outage.label == "no writes"
@@ -167,7 +167,7 @@ def lab_description(name: str) -> IncidentDescription:
     return describe_incident(incident, state, UTC)
 
 
-def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
+def test_stepwise_overload_is_one_outage_with_failed_writes() -> None:
     description = lab_description("too-many-requests-on-a-busy-machine")
     assert description.title == "n1 was overloaded"
     assert len(description.incident.outages) == 1
@@ -179,7 +179,7 @@ def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> N
     assert description.graphs == ("pending", "commit_rate")
 
 
-def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_out() -> None:
+def test_preexisting_fault_claims_no_start_or_member() -> None:
     description = lab_description("slow-links")
     assert "It may have begun earlier." in description.marks[0].more
     assert description.duration.startswith("for at least")
@@ -187,7 +187,7 @@ def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_
     assert description.impact.what.startswith("Slow for")
 
 
-def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
+def test_loss_bounded_by_last_report_and_restart() -> None:
     description = lab_description("single-killed")
     assert description.marks[0][1:] == ("n1, the leader, was down.", "Back at 04:03:16.")
     assert "firewall" not in description.text
@@ -200,7 +200,7 @@ def test_new_learner_is_called_a_learner() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
-def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(name: str) -> None:
+def test_cause_and_slow_writes_end_with_fault(name: str) -> None:
     repair_s = next(mark.at for mark in lab_incidents(name)[0].marks if mark.phase == "repair")
     (description,) = recorded_descriptions(name)
     assert description.incident.slow_s < repair_s + 2
@@ -217,18 +217,18 @@ def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
 
 
 @pytest.mark.slow
-def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
-    _truth, (killed,), state = lab_incidents("followers-cut")
-    description = describe_incident(killed, replace(state, open_incidents=()), UTC, state.now_ns)
+def test_unfinished_outage_duration_matches_graphs() -> None:
+    _truth, (incident,), state = lab_incidents("followers-cut")
+    description = describe_incident(incident, replace(state, open_incidents=()), UTC, state.now_ns)
     assert description.impact.what == f"Stopped{state.outages[-1].for_text}."
 
 
 @pytest.mark.slow
 def test_timeline_of_a_replaced_member_has_each_change() -> None:
-    removed, added = recorded_descriptions("replace-member")[0].marks
-    assert removed.what == "n2 was removed."
-    assert added.what == "n2 was added."
-    assert added.at_ns - removed.at_ns == pytest.approx(15 * NS, abs=NS)
+    removal, addition = recorded_descriptions("replace-member")[0].marks
+    assert removal.what == "n2 was removed."
+    assert addition.what == "n2 was added."
+    assert addition.at_ns - removal.at_ns == pytest.approx(15 * NS, abs=NS)
 
 
 def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
@@ -239,7 +239,7 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
 
 
 @pytest.mark.slow
-def test_member_that_is_killed_after_large_reads_has_one_description_with_both() -> None:
+def test_large_reads_and_kill_share_description() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
     description = describe_incident(incident, state, UTC)
     assert description.title == "Large reads strained n2, then n2 was down"
@@ -250,15 +250,15 @@ def test_member_that_is_killed_after_large_reads_has_one_description_with_both()
 
 
 @pytest.mark.slow
-def test_lasting_incident_has_one_duration_that_only_grows() -> None:
+def test_ongoing_incident_duration_is_monotonic() -> None:
     state = ClusterState()
-    seen = set()
+    seen_durations = set()
     for observation in read_run(RECORDINGS / f"paused-leader{SUFFIX}").product:
         state, _events = apply_observation(state, observation)
         for incident in state.open_incidents:
             if state.health.headline.endswith("frozen") and incident.cause == "frozen":
-                seen.add(headline_since_ns(state, state.health))
+                seen_durations.add(headline_since_ns(state, state.health))
                 so_far = f"({length_text(incident.main.since_ns, state.now_ns)} so far)"
-                assert seen == {incident.main.since_ns}
+                assert seen_durations == {incident.main.since_ns}
                 assert describe_incident(incident, state, UTC).duration == so_far
-    assert seen
+    assert seen_durations

@@ -1,4 +1,4 @@
-"""Each fault that the demo offers is one incident with the right member, looked at when it is over."""
+"""Tests that each demo fault results in one incident that names the right member."""
 
 from collections.abc import Callable
 from datetime import UTC
@@ -93,7 +93,7 @@ def test_restarted_member_is_back_when_the_leader_hears_from_it() -> None:
     assert demo.descriptions()[0].span_ns[1] - since_ns < (FAULT_S + 3) * NS
 
 
-def test_calm_demo_has_no_incident() -> None:
+def test_healthy_demo_has_no_incident() -> None:
     demo = Demo()
     demo.run(120)
     assert demo.incidents == {}
@@ -106,7 +106,7 @@ def test_cluster_whose_links_were_always_long_has_no_incident() -> None:
     assert demo.incidents == {}
 
 
-def test_advice_for_a_reported_stop_has_no_doubt_about_a_firewall() -> None:
+def test_reported_stop_advice_omits_firewall() -> None:
     demo = Demo()
     demo.run(10)
     demo.cluster.inject(Stop("node2"))
@@ -118,7 +118,7 @@ def test_advice_for_a_reported_stop_has_no_doubt_about_a_firewall() -> None:
     assert "firewall" in describe_incident(incident, guess, UTC).text
 
 
-def test_time_without_a_leader_lasts_until_a_stopped_member_is_started() -> None:
+def test_leaderless_period_ends_when_member_starts() -> None:
     demo = Demo()
     demo.run(10)
     leader = demo.state.health.leader or ""

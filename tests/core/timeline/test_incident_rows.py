@@ -1,4 +1,4 @@
-"""The rows of made-up incidents, and of the events around them."""
+"""Tests for the timeline rows of synthetic incidents and their surrounding events."""
 
 from datetime import UTC
 from typing import Any
@@ -35,35 +35,37 @@ ONGOING, UNPROVED = replace(OUTAGE, ended_ns=None), replace(OUTAGE, certainty=Ce
 PAUSE, MINORITY = replace(OUTAGE, lasted_until_ns=100 * NS), Votes(1, 3, 2)
 
 
-def fault(node: str = "a", since_s: int = 100, until_s: int | None = 120, cause: str = "stopped", **more: Any) -> Fault:
-    return Fault(cause=cause, node=node, since_ns=since_s * NS, until_ns=until_s and until_s * NS, **more)
+def fault(
+    node: str = "a", since_s: int = 100, until_s: int | None = 120, cause: str = "stopped", **fields: Any
+) -> Fault:
+    return Fault(cause=cause, node=node, since_ns=since_s * NS, until_ns=until_s and until_s * NS, **fields)
 
 
-def incident(*faults: Fault, outage: Outage | None = None, **more: Any) -> Incident:
+def incident(*faults: Fault, outage: Outage | None = None, **fields: Any) -> Incident:
     spans = tuple(
         FindingSpan(
-            cause=own.cause,
-            node=own.node,
+            cause=member_fault.cause,
+            node=member_fault.node,
             is_lost=True,
             is_open=False,
-            since_ns=own.since_ns,
-            until_ns=own.until_ns or own.since_ns,
+            since_ns=member_fault.since_ns,
+            until_ns=member_fault.until_ns or member_fault.since_ns,
             found_ns=0,
             last_ns=0,
         )
-        for own in faults
+        for member_fault in faults
     )
     return Incident(
-        subject=faults[0].node, opened_ns=0, faults=faults, spans=spans, outages=(outage,) if outage else (), **more
+        subject=faults[0].node, opened_ns=0, faults=faults, spans=spans, outages=(outage,) if outage else (), **fields
     )
 
 
-def rows(shown: Incident, *, is_open: bool = True) -> list[Row]:
-    return list(rows_of_incident(incident_row(shown, 130 * NS, is_open=is_open)))
+def rows(case: Incident, *, is_open: bool = True) -> list[Row]:
+    return list(rows_of_incident(incident_row(case, 130 * NS, is_open=is_open)))
 
 
 @pytest.mark.parametrize(
-    ("shown", "expected"),
+    ("case", "expected"),
     [
         (incident(fault(), wrote=True), "faults|20 s|Writes continued."),
         (incident(fault(cause="slow_writes"), slow_s=20), "faults|20 s|"),
@@ -82,8 +84,8 @@ def rows(shown: Incident, *, is_open: bool = True) -> list[Row]:
         (incident(fault(cause="no_leader")), "faults||"),
     ],
 )
-def test_kind_duration_and_effect_of_a_recorded_fault(shown: Incident, expected: str) -> None:
-    row = rows(shown, is_open=False)[0]
+def test_kind_duration_and_effect_of_a_recorded_fault(case: Incident, expected: str) -> None:
+    row = rows(case, is_open=False)[0]
     assert plain_numbers(f"{row.kind}|{row.duration}|{row.rest}") == expected
 
 
@@ -108,18 +110,18 @@ def test_each_fault_and_outage_has_its_end() -> None:
 
 @pytest.mark.parametrize(("is_open", "end"), [(True, ""), (False, "unknown")])
 def test_end_is_unknown_if_the_recording_stopped_first(is_open: bool, end: str) -> None:
-    shown = incident(fault(until_s=None), outage=ONGOING)
-    assert [row.end_text(str) for row in rows(shown, is_open=is_open)] == [end, end]
+    open_incident = incident(fault(until_s=None), outage=ONGOING)
+    assert [row.end_text(str) for row in rows(open_incident, is_open=is_open)] == [end, end]
 
 
-def test_member_whose_loss_goes_on_for_another_reason_is_not_back() -> None:
+def test_changed_loss_cause_is_not_recovery() -> None:
     first, second = rows(incident(fault(cause="partitioned"), fault("a", 120, 129)))
     assert end_sentence(first, UTC) == "Ended at 00:02:00."
     assert end_sentence(second, UTC) == "Back at 00:02:09."
 
 
 @pytest.mark.parametrize(
-    ("shown", "kind", "text"),
+    ("case", "kind", "text"),
     [
         (
             incident(fault(), fault("b", 110), outage=OUTAGE, votes=MINORITY),
@@ -146,17 +148,15 @@ def test_member_whose_loss_goes_on_for_another_reason_is_not_back() -> None:
         (incident(fault(severity=Severity.NOTICE), outage=PAUSE), "pause", "Writes may have paused. a was down."),
     ],
 )
-def test_outage_names_only_the_faults_that_can_have_caused_it(shown: Incident, kind: str, text: str) -> None:
-    row = rows(shown)[-1]
+def test_outage_names_only_the_faults_that_can_have_caused_it(case: Incident, kind: str, text: str) -> None:
+    row = rows(case)[-1]
     assert row.type == kind
     assert row.text == text
     assert row.is_lasting == (" are " in text)
 
 
 @pytest.mark.parametrize(("length_s", "kind"), [(8, RowKind.OUTAGES), (7, RowKind.OTHER)])
-def test_watched_nodes_that_could_not_write_for_long_had_an_outage_that_keeps_its_doubt(
-    length_s: int, kind: RowKind
-) -> None:
+def test_long_stall_on_monitored_nodes_is_uncertain_outage(length_s: int, kind: RowKind) -> None:
     until_ns = UNPROVED.began_ns.latest + length_s * NS
     outage = replace(UNPROVED, lasted_until_ns=until_ns, observed=("b",), unobserved=("a", "c"))
     row = rows(incident(fault("", cause="no_quorum_seen"), outage=outage))[-1]
@@ -171,8 +171,8 @@ def event(name: str, at_s: int, node: str, body: Fact) -> Event:
 
 def context_of(*events: Event) -> DerivedRowBuilder:
     context = DerivedRowBuilder(is_recorded=True)
-    for number, added in enumerate(events, 1):
-        context.add(number, added)
+    for number, new_event in enumerate(events, 1):
+        context.add(number, new_event)
     return context
 
 
@@ -211,15 +211,21 @@ def test_event_is_minor_while_another_row_explains_it() -> None:
     assert listed(context) == ["10-20 fault b"]
 
 
-def test_connections_lost_together_share_a_row_until_all_are_back_or_the_run_ends() -> None:
-    def lost(at_s: int, node: str) -> Event:
+def test_simultaneous_disconnects_share_row() -> None:
+    def loss_event(at_s: int, node: str) -> Event:
         return event("connection_lost", at_s, node, ConnectionEvent(Phase.BACKOFF, Cause.REFUSED, "", 1, None))
 
-    def back(at_s: int, node: str) -> Event:
+    def recovery_event(at_s: int, node: str) -> Event:
         return event("gap", at_s, node, Gap(node, "disconnected", 0, at_s * NS))
 
     context = context_of(
-        lost(10, "a"), lost(11, "b"), lost(15, "a"), back(20, "a"), back(30, "b"), lost(40, "a"), lost(70, "a")
+        loss_event(10, "a"),
+        loss_event(11, "b"),
+        loss_event(15, "a"),
+        recovery_event(20, "a"),
+        recovery_event(30, "b"),
+        loss_event(40, "a"),
+        loss_event(70, "a"),
     )
     context.set_runs([ClusterState(now_ns=60 * NS), ClusterState(now_ns=50 * NS)], [])
     assert listed(context, ClusterState()) == [
@@ -230,7 +236,7 @@ def test_connections_lost_together_share_a_row_until_all_are_back_or_the_run_end
 
 
 @pytest.mark.parametrize("running", [0, 1])
-def test_time_without_data_is_one_row_unless_it_is_short_or_no_member_ran(running: int) -> None:
+def test_data_gap_has_row_unless_short_or_cluster_down(running: int) -> None:
     context = context_of(event("incident", 120, "a", incident(fault(), is_closed=True, votes=Votes(running, 3, 2))))
     blind = [NoDataSpan(since * NS, until * NS) for since, until in ((100, 120), (201, 230), (500, 505))]
     missing = (200, 230, NOT_FETCHED), (300, 305, NOT_FETCHED), (400, 405, "disk full")

@@ -1,4 +1,4 @@
-"""A large rise in latency is one row, which leads to the message with its figure."""
+"""Tests for latency spike rows and their links to the source message."""
 
 from collections.abc import Iterable
 from itertools import accumulate
@@ -20,28 +20,28 @@ from tests.support.timelines import followed, journal_of, recorded, rows_of
 CALM = [2.5] * 5
 
 
-def send(guide: Guide, average_ms: float, count: int = 100) -> None:
+def send(driver: Guide, average_ms: float, count: int = 100) -> None:
     stats = {"count": count, "avg_value_ms": average_ms, "min_value_ms": 0.1, "max_value_ms": 2_000}
-    guide.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
-    guide.run(5)
+    driver.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
+    driver.run(5)
 
 
-def sent(averages_ms: Iterable[float], calls: int = 0) -> Guide:
+def send_latencies(averages_ms: Iterable[float], calls: int = 0) -> Guide:
     """Return a server that has sent these averages, with so many new `calls` each."""
-    guide = Guide()
+    driver = Guide()
     for number, average_ms in enumerate(averages_ms):
-        send(guide, average_ms, 100 + calls * number)
-    return guide
+        send(driver, average_ms, 100 + calls * number)
+    return driver
 
 
 def rises(timeline: Timeline) -> list[Row]:
     return [row for row in rows_of(timeline) if row.type.startswith("latency")]
 
 
-def test_rise_has_its_peak_its_duration_and_its_message_but_is_no_incident(tmp_path: Path) -> None:
-    guide = sent([*CALM, 60, 103, 40, 70, *CALM])
-    with recorded(guide.observations, tmp_path / "a.journal") as stored:
-        for timeline in (stored, followed(guide.observations)):
+def test_spike_has_detailed_row_but_no_incident(tmp_path: Path) -> None:
+    driver = send_latencies([*CALM, 60, 103, 40, 70, *CALM])
+    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, followed(driver.observations)):
             (row,) = rises(timeline)
             assert (
                 plain_numbers(f"{row.text} {row.duration}")
@@ -56,63 +56,63 @@ def test_rise_has_its_peak_its_duration_and_its_message_but_is_no_incident(tmp_p
 @pytest.mark.parametrize(
     "averages_ms", [[*CALM, 49], [20, 20, 20, 20, 199], [900] * 6, [2.5, 900, 900], [-5, -5, -5, 60]], ids=str
 )
-def test_small_rise_or_unknown_usual_value_has_no_row(averages_ms: list[float]) -> None:
-    assert rises(followed(sent(averages_ms).observations)) == []
+def test_small_spike_or_unknown_baseline_has_no_row(averages_ms: list[float]) -> None:
+    assert rises(followed(send_latencies(averages_ms).observations)) == []
 
 
-def test_usual_latency_of_a_rise_is_the_median_over_time() -> None:
-    guide = sent([2.5])
-    guide.run(50)
+def test_baseline_is_median_over_time() -> None:
+    driver = send_latencies([2.5])
+    driver.run(50)
     for average_ms in (20, 21, 22, 900):
-        send(guide, average_ms)
-    (row,) = rises(followed(guide.observations))
+        send(driver, average_ms)
+    (row,) = rises(followed(driver.observations))
     assert "usually 2.5 ms" in plain_numbers(row.text)
 
 
-def test_rise_lasts_through_a_checkpoint_but_not_beyond_its_connection() -> None:
-    guide = sent([*CALM, 900, 800])
-    assert [row.is_lasting for row in rises(followed(guide.observations))] == [True]
-    assert restore(store(guide.state)).observers[GATEWAY].latency_levels == guide.observer(GATEWAY).latency_levels
-    guide.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, 1)
-    guide.wait(30)
-    (row,) = rises(followed(guide.observations))
+def test_spike_survives_checkpoint_but_not_disconnect() -> None:
+    driver = send_latencies([*CALM, 900, 800])
+    assert [row.is_lasting for row in rises(followed(driver.observations))] == [True]
+    assert restore(store(driver.state)).observers[GATEWAY].latency_levels == driver.observer(GATEWAY).latency_levels
+    driver.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, 1)
+    driver.wait(30)
+    (row,) = rises(followed(driver.observations))
     assert row.is_lasting is False
     assert plain_numbers(row.duration) == "> 5 s"
     assert row.rest == "Its end was not recorded."
 
 
-def test_rise_in_totals_is_found_and_its_calculation_is_shown(tmp_path: Path) -> None:
+def test_cumulative_spike_shows_calculation(tmp_path: Path) -> None:
     means_ms = [*[2.125] * 7, 102.125, 2.125]
-    guide = sent((total / count for count, total in enumerate(accumulate(means_ms), 1)), calls=100)
-    (row,) = rises(followed(guide.observations))
+    driver = send_latencies((total / count for count, total in enumerate(accumulate(means_ms), 1)), calls=100)
+    (row,) = rises(followed(driver.observations))
     assert "rose to 102 ms" in plain_numbers(row.text)
-    assert guide.latency("append_entries", "avg").values.max() == 14.625
-    with journal_of(guide.observations, tmp_path / "a.journal") as reader:
-        found = read_message(reader, SeriesKey("rpc_range", "append_entries", "interval mean"), row.at_ns)
-    assert found is not None
-    assert found[1].endswith("(800 × 14.625 − 700 × 2.125) ms / 100 new calls ≈ 102\xa0ms")
+    assert driver.latency("append_entries", "avg").values.max() == 14.625
+    with journal_of(driver.observations, tmp_path / "a.journal") as reader:
+        source_message = read_message(reader, SeriesKey("rpc_range", "append_entries", "interval mean"), row.at_ns)
+    assert source_message is not None
+    assert source_message[1].endswith("(800 × 14.625 − 700 × 2.125) ms / 100 new calls ≈ 102\xa0ms")
 
 
-def test_total_that_is_still_high_after_a_reconnect_is_no_new_rise() -> None:
-    guide = Guide()
+def test_high_total_after_reconnect_is_not_new_spike() -> None:
+    driver = Guide()
     for count, total_ms in enumerate(accumulate([*[2.125] * 7, 1_902.125, *[2.125] * 8]), 1):
         if count == 11:
-            reconnect(guide)
-        send(guide, total_ms / count, 100 * count)
-    assert len(rises(followed(guide.observations))) == 1
+            reconnect(driver)
+        send(driver, total_ms / count, 100 * count)
+    assert len(rises(followed(driver.observations))) == 1
 
 
-def test_value_that_is_only_sent_when_it_changes_can_rise_until_its_rpc_is_idle() -> None:
-    guide = sent([2.5])
-    guide.run(60)
-    send(guide, 900)
+def test_change_only_value_spikes_until_rpc_is_idle() -> None:
+    driver = send_latencies([2.5])
+    driver.run(60)
+    send(driver, 900)
     for _message in range(8):
-        send(guide, 0, count=0)
-    assert [row.is_lasting for row in rises(followed(guide.observations))] == [False]
+        send(driver, 0, count=0)
+    assert [row.is_lasting for row in rises(followed(driver.observations))] == [False]
 
 
-def test_rise_at_the_end_of_a_recording_has_its_least_duration(tmp_path: Path) -> None:
-    with recorded(sent([*CALM, 900, 900, 900]).observations, tmp_path / "a.journal") as timeline:
+def test_unfinished_spike_has_minimum_duration(tmp_path: Path) -> None:
+    with recorded(send_latencies([*CALM, 900, 900, 900]).observations, tmp_path / "a.journal") as timeline:
         assert [plain_numbers(row.duration) for row in rises(timeline)] == ["> 10 s"]
 
 
@@ -130,14 +130,14 @@ def with_medians(medians_ms: Iterable[float]) -> ReducerDriver:
     return driver
 
 
-def test_rise_to_one_follower_names_it() -> None:
+def test_spike_names_affected_follower() -> None:
     (row,) = rises(followed(with_medians([*CALM, 80, 82, 81, *CALM]).observations))
     assert plain_numbers(row.text) == "Median latency from node1 to node2 rose to 82 ms (usually 2.5 ms)."
     assert row.duration_ns == 15 * NS
 
 
 @pytest.mark.parametrize(("aftermath_ms", "row_count"), [(2.5, 0), (80, 1)])
-def test_rise_has_a_row_beside_a_fault_only_if_it_lasts_far_longer(aftermath_ms: float, row_count: int) -> None:
+def test_spike_during_fault_has_row_only_if_much_longer(aftermath_ms: float, row_count: int) -> None:
     timeline = followed(with_medians([*CALM, *[400] * 5, *[aftermath_ms] * 15, *CALM]).observations)
     assert len(timeline.incidents()) == 1
     assert len(rises(timeline)) == row_count

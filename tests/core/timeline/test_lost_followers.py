@@ -1,4 +1,4 @@
-"""What the headline and *Why?* say while a leader has lost both followers."""
+"""Tests for the headline and the *Why?* explanation when a leader loses both followers."""
 
 from datetime import UTC
 
@@ -14,7 +14,7 @@ from tests.support.reducer_driver import THREE, ReducerDriver, three_live
 
 
 @pytest.mark.slow
-def test_go_leader_lacks_a_quorum_and_its_evidence_names_both_followers() -> None:
+def test_go_quorum_loss_names_both_followers() -> None:
     recording = read_recording(RECORDINGS / "go-both-followers-killed.json.xz")
     driver = ReducerDriver()
     for observation in recording.observations:
@@ -27,7 +27,7 @@ def test_go_leader_lacks_a_quorum_and_its_evidence_names_both_followers() -> Non
     assert "node-2 does not respond to node-1. The same applies to node-3." in text
 
 
-def test_impact_says_nothing_about_the_present_while_status_is_turned_off() -> None:
+def test_impact_omits_current_state_while_status_is_off() -> None:
     driver = three_live()
     for _period in range(6):
         driver.wait(5)

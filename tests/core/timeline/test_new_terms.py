@@ -1,4 +1,4 @@
-"""An election has one line, even if no report names its winner."""
+"""Tests that each election has one row, even if its winner is unknown."""
 
 from collections.abc import Iterable
 from datetime import UTC

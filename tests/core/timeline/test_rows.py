@@ -1,4 +1,4 @@
-"""Which rows there are for faults, outages, elections, connections and routine, and what they say."""
+"""Tests for the timeline rows of faults, outages, elections, connections and routine events."""
 
 import sqlite3
 from contextlib import closing
@@ -36,7 +36,7 @@ def row_texts(timeline: Timeline, *kinds: RowKind) -> list[str]:
     return [f"{row.text} {row.duration}".strip().replace("\xa0", " ") for row in rows]
 
 
-def calm(
+def run_healthy(
     driver: ReducerDriver, seconds: int, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()
 ) -> ReducerDriver:
     for _period in range(seconds // 5):
@@ -108,25 +108,27 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
     for observation in observations:
         driver.see(observation)
     for event in (event for event in driver.events if event.type not in CONTEXT_TYPES):
-        stored = set(tokens(" ".join(map(str, astuple(stored_row(0, 0, event))[3:9]))))
-        assert all(is_worded_with(event.type, word) for word in set(tokens(event_row(0, event).text)) - stored)
+        stored_tokens = set(tokens(" ".join(map(str, astuple(stored_row(0, 0, event))[3:9]))))
+        assert all(is_worded_with(event.type, word) for word in set(tokens(event_row(0, event).text)) - stored_tokens)
 
 
 @pytest.mark.slow
-def test_fault_lasts_while_it_is_watched_and_has_no_end_in_a_run_that_was_killed(tmp_path: Path) -> None:
+def test_fault_ongoing_while_live_and_open_ended_after_kill(tmp_path: Path) -> None:
     observations = read_recording(RECORDINGS / "etcd-5.json.xz").observations
-    begun = [seen for seen in observations if seen.received_ns < observations[0].received_ns + 100 * NS]
+    first_observations = [
+        observation for observation in observations if observation.received_ns < observations[0].received_ns + 100 * NS
+    ]
     faults = Query(frozenset({RowKind.FAULTS, RowKind.OUTAGES}))
-    live = followed(begun, every=10).newest(faults, 2)
-    with recorded(begun, tmp_path / "a") as timeline:
-        killed = timeline.newest(faults, 2)
+    live = followed(first_observations, every=10).newest(faults, 2)
+    with recorded(first_observations, tmp_path / "a") as timeline:
+        killed_run_rows = timeline.newest(faults, 2)
     assert [(row.subject, row.is_lasting) for row in live] == [
         ("Writes are stopped:", True),
         ("n1, the leader, is probably down.", True),
     ]
-    assert [(row.key, False) for row in live] == [(row.key, row.is_lasting) for row in killed]
-    assert killed[0].duration[:11] == "at least 11"
-    assert killed[1].rest == "Its end was not recorded."
+    assert [(row.key, False) for row in live] == [(row.key, row.is_lasting) for row in killed_run_rows]
+    assert killed_run_rows[0].duration[:11] == "at least 11"
+    assert killed_run_rows[1].rest == "Its end was not recorded."
 
 
 def test_row_names_the_leader_also_in_the_middle_of_its_sentence() -> None:
@@ -144,7 +146,7 @@ def test_different_errors_stay_and_repeats_join_their_first_row() -> None:
         data = {"error": text} if text else {"index": 100 + place}
         driver.frame(THREE[0 if text else place % 3], "error" if text else "snapshot", data)
     rows = followed(driver.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
-    assert [(row.text, len(folded)) for row, folded in group_repeats(rows, UTC)] == [
+    assert [(row.text, len(repeats)) for row, repeats in group_repeats(rows, UTC)] == [
         ("node1 reported an error: try again", 1),
         ("node1 reported an error 2 times: timeout (until 08:00:07)", 2),
         ("3 snapshots of node2 and node3, until 08:00:06", 3),
@@ -152,22 +154,22 @@ def test_different_errors_stay_and_repeats_join_their_first_row() -> None:
     ]
 
 
-def test_days_have_headings_and_are_never_folded_together() -> None:
+def test_days_have_headings_and_are_never_grouped() -> None:
     late, early, next_day = (
         Row(key=str(at_s), at_ns=at_s * NS, kind=RowKind.SNAPSHOTS, type="snapshot", subject="", event=at_s)
         for at_s in (86_399, 10, 86_400)
     )
-    assert [folded.rows for folded in group_repeats([next_day, late, early], UTC)] == [(next_day,), (late, early)]
+    assert [group.rows for group in group_repeats([next_day, late, early], UTC)] == [(next_day,), (late, early)]
     pairs = (next_day, None), (late, next_day), (early, late)
     assert [day_heading(row, above, UTC) for row, above in pairs] == ["2 Jan", "1 Jan", ""]
 
 
 @pytest.mark.parametrize("is_pushed", [True, False])
 def test_election_is_one_row(*, is_pushed: bool) -> None:
-    driver = calm(three_live(), 10)
+    driver = run_healthy(three_live(), 10)
     if is_pushed:
         driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
-    timeline = followed(calm(driver, 10, "node2", 2).observations)
+    timeline = followed(run_healthy(driver, 10, "node2", 2).observations)
     assert row_texts(timeline, RowKind.ELECTIONS) == ["node2 became leader, term 2"]
     assert row_texts(timeline, RowKind.OUTAGES, RowKind.FAULTS) == []
 
@@ -175,14 +177,14 @@ def test_election_is_one_row(*, is_pushed: bool) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("away_s", [3, 40])
 def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
-    driver = calm(three_live(), 10)
+    driver = run_healthy(three_live(), 10)
     driver.beat(commit=driver.now_ns // NS)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
     driver.wait(away_s)
     away = followed(driver.observations).newest(Query(), 1)
     driver.live(*THREE)
-    calm(driver, 10)
+    run_healthy(driver, 10)
     row = f"Helios Desktop lost its connection to node1, node2 and node3 (server closed) {away_s} s"
     with recorded(driver.observations, tmp_path / "a") as timeline:
         assert row_texts(timeline)[1:] == row_texts(followed(driver.observations))[1:] == [row]
@@ -190,11 +192,11 @@ def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
 
 
 def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
-    first = calm(three_live(), 10)
+    first = run_healthy(three_live(), 10)
     second = ReducerDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
-    record(tmp_path / "a", first.observations, calm(second, 10).observations)
+    record(tmp_path / "a", first.observations, run_healthy(second, 10).observations)
     with JournalReader(tmp_path / "a") as reader:
         timeline = read_timeline(reader)
         add_note(tmp_path / "a", new_note("switch\nreplaced", 0, first.now_ns + NS))
@@ -207,12 +209,12 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
         assert [row.type for row in timeline.around(Query(), first.now_ns, 1)] == ["note", "no_data"]
 
 
-def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(tmp_path: Path) -> None:
-    first = calm(three_live(), 10)
+def test_gap_between_runs_has_row_before_run_is_written(tmp_path: Path) -> None:
+    first = run_healthy(three_live(), 10)
     second = ReducerDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
-    observations = calm(second, 10).observations
+    observations = run_healthy(second, 10).observations
     record(tmp_path / "a", first.observations)
     began_ns = observations[0].received_ns - 1
     live = blank_projection(began_ns, began_ns // 1_000)
@@ -231,7 +233,7 @@ def test_time_since_the_last_run_is_a_row_although_the_new_run_is_written_later(
 def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
     driver = three_live()
     for number in range(3):
-        calm(driver, 30).frame("node1", "error", {"error": f"number {number}"})
+        run_healthy(driver, 30).frame("node1", "error", {"error": f"number {number}"})
     with journal_of(driver.observations, tmp_path / "a") as reader:
         timeline = read_timeline(reader)
         before = timeline.counts(EventFilter())
@@ -245,31 +247,31 @@ def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
 
 
 def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
-    driver = calm(three_live(), 30)
+    driver = run_healthy(three_live(), 30)
     driver.frame("node1", "error", {"error": "full"})
-    chosen = EventFilter(text="node1")
+    event_filter = EventFilter(text="node1")
     with journal_of(driver.observations, tmp_path / "a") as reader:
         timeline = Timeline(reader)
-        allowed = 0
+        allowed_calls = 0
         counts = None
         while counts is None:
-            allowed += 3
-            answers = iter([False] * allowed)
+            allowed_calls += 3
+            answers = iter([False] * allowed_calls)
             # mypy cannot infer the type of a lambda with a default.
             token = is_cancelled.set(lambda answers=answers: next(answers, True))  # type: ignore[misc]
             try:
                 timeline.update()
-                counts = timeline.counts(chosen)
+                counts = timeline.counts(event_filter)
             except sqlite3.OperationalError:
                 continue
             finally:
                 is_cancelled.reset(token)
-        assert allowed > 9
-        assert counts == read_timeline(reader).counts(chosen)
+        assert allowed_calls > 9
+        assert counts == read_timeline(reader).counts(event_filter)
 
 
 def test_note_about_a_range_is_no_period_of_the_cluster(tmp_path: Path) -> None:
-    driver = calm(three_live(), 10)
+    driver = run_healthy(three_live(), 10)
     path = tmp_path / "a.journal"
     record(path, driver.observations)
     add_note(path, note := Note(1, driver.now_ns - 5 * NS, driver.now_ns, None, "deployment", driver.now_ns))

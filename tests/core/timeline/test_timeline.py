@@ -1,4 +1,4 @@
-"""The timeline loses no message, counts what it lists, and is the same from memory and from a journal."""
+"""Tests that the timeline is complete, counts correctly, and is identical in memory and in a journal."""
 
 import json
 from collections import Counter
@@ -44,32 +44,32 @@ def paged(timeline: Timeline, query: Query) -> list[Row]:
 @examples(25)
 @given(STREAMS)
 def test_each_message_is_one_row_in_order_and_is_found(stream: list[tuple[str, float]]) -> None:
-    observations, words = played(stream)
+    observations, markers = played(stream)
     with timelines(observations) as all_three:
         for timeline in all_three:
-            sent = [event for _row, event in timeline.with_events(Query()) if event and not event.is_derived]
+            sent_events = [event for _row, event in timeline.with_events(Query()) if event and not event.is_derived]
             assert [
-                json.loads(event.observation.text)["mark"] for event in sent if "mark" in event.observation.text
-            ] == words
-            for word in words:
-                found = timeline.with_events(Query(filter=EventFilter(text=word)))
-                assert sum(event is not None and not event.is_derived for _row, event in found) == 1
+                json.loads(event.observation.text)["mark"] for event in sent_events if "mark" in event.observation.text
+            ] == markers
+            for word in markers:
+                matches = timeline.with_events(Query(filter=EventFilter(text=word)))
+                assert sum(event is not None and not event.is_derived for _row, event in matches) == 1
 
 
 @pytest.mark.parametrize(
     ("name", "status"),
     [("Follower", {"state": "Follower", "term": 100}), ("added", {"peers": ["node2", "node3", "node4"]})],
 )
-def test_message_is_kept_and_found_although_a_status_showed_its_change_first(name: str, status: dict[str, Any]) -> None:
+def test_push_after_inferred_change_is_searchable(name: str, status: dict[str, Any]) -> None:
     driver = Guide()
     driver.data |= status
     driver.run(5)
     driver.frame(GATEWAY, *message(name, 0), mark="mark0x")
-    sent = driver.observations[-1]
+    push = driver.observations[-1]
     with timelines(driver.observations) as (from_memory, from_file, _both):
         for timeline in (from_memory, from_file):
-            found = timeline.with_events(Query(filter=EventFilter(text="mark0x")))
-            assert [event.observation for _row, event in found if event] == [sent]
+            matches = timeline.with_events(Query(filter=EventFilter(text="mark0x")))
+            assert [event.observation for _row, event in matches if event] == [push]
 
 
 @pytest.mark.slow
@@ -78,22 +78,24 @@ def test_message_is_kept_and_found_although_a_status_showed_its_change_first(nam
     STREAMS, st.sampled_from(("", "node1", "became", "took 48003", "was added", "reported fail")), st.integers(0, 40)
 )
 def test_counts_and_pages_agree_with_the_rows(stream: list[tuple[str, float]], text: str, since_s: int) -> None:
-    observations, _words = played(stream)
-    chosen = EventFilter(text=text, since_ns=observations[0].received_ns + since_s * NS)
+    observations, _markers = played(stream)
+    event_filter = EventFilter(text=text, since_ns=observations[0].received_ns + since_s * NS)
     with timelines(observations) as all_three:
-        listed = [rows_of(timeline, Query(ALL_KINDS, chosen)) for timeline in all_three]
-        for timeline, rows in zip(all_three, listed, strict=True):
+        row_lists = [rows_of(timeline, Query(ALL_KINDS, event_filter)) for timeline in all_three]
+        for timeline, rows in zip(all_three, row_lists, strict=True):
             assert [row.position for row in rows] == sorted({row.position for row in rows})
-            assert paged(timeline, Query(ALL_KINDS, chosen)) == rows
-            assert timeline.counts(chosen) == Counter(row.kind for row in rows)
+            assert paged(timeline, Query(ALL_KINDS, event_filter)) == rows
+            assert timeline.counts(event_filter) == Counter(row.kind for row in rows)
             for kind in RowKind:
-                assert rows_of(timeline, Query(frozenset({kind}), chosen)) == [row for row in rows if row.kind is kind]
-        from_memory, *others = ([row.key for row in rows if row.event is not None] for rows in listed)
+                assert rows_of(timeline, Query(frozenset({kind}), event_filter)) == [
+                    row for row in rows if row.kind is kind
+                ]
+        from_memory, *others = ([row.key for row in rows if row.event is not None] for rows in row_lists)
         assert others == [from_memory, from_memory]
 
 
 @pytest.mark.slow
-def test_each_range_of_a_real_recording_has_the_rows_that_overlap_it(tmp_path: Path) -> None:
+def test_range_query_returns_overlapping_rows(tmp_path: Path) -> None:
     with JournalReader(real_recording(tmp_path, "etcd-next-restarted-too-early")) as reader:
         timeline = read_timeline(reader)
         kinds = ALL_KINDS - {RowKind.PERIODIC}

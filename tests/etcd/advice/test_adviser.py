@@ -1,4 +1,4 @@
-"""The advice for etcd is filled in, and its commands are safe to paste."""
+"""Tests that etcd advice is complete and its commands are safe to paste."""
 
 import re
 import shlex
@@ -28,9 +28,9 @@ from tests.support.reducer_driver import three_live
 @pytest.mark.parametrize("cause", RULES)
 @pytest.mark.parametrize("nodes", [(), ("b",), ("a", "gone")])
 def test_advice_of_each_rule_is_complete(cause: str, nodes: tuple[str, ...]) -> None:
-    found = steps_for(cause, nodes, FakeEtcdCluster(calm_s=1).state)
-    assert found
-    assert not any("{" in step.what + step.why for step in found)
+    advice_steps = steps_for(cause, nodes, FakeEtcdCluster(calm_s=1).state)
+    assert advice_steps
+    assert not any("{" in step.what + step.why for step in advice_steps)
 
 
 _READS = re.compile(
@@ -56,10 +56,12 @@ def test_commands_only_read() -> None:
     templates = {
         QUERIES.get(step.command, step.command) for module in modules for step in steps_in(vars(module)) if step.command
     }
-    unquoted = [re.sub("'[^']*'", "''", template.removeprefix(ON_HOST)) for template in templates]
-    assert len(unquoted) > 20
-    assert [command for command in unquoted if re.search(r"[>&$`]", command)] == []
-    assert [part for command in unquoted for part in re.split(r" \| |; ", command) if not _READS.match(part)] == []
+    unquoted_templates = [re.sub("'[^']*'", "''", template.removeprefix(ON_HOST)) for template in templates]
+    assert len(unquoted_templates) > 20
+    assert [command for command in unquoted_templates if re.search(r"[>&$`]", command)] == []
+    assert [
+        part for command in unquoted_templates for part in re.split(r" \| |; ", command) if not _READS.match(part)
+    ] == []
 
 
 def test_step_that_changes_etcd_links_to_its_instructions() -> None:
@@ -69,10 +71,10 @@ def test_step_that_changes_etcd_links_to_its_instructions() -> None:
     assert step.link == procedures.CHANGE_MEMBERS
 
 
-def test_helios_gets_neither_the_tools_nor_the_instructions_of_etcd() -> None:
+def test_helios_gets_no_etcd_advice() -> None:
     state = three_live().state
-    found = [step for cause in RULES for step in steps_for(cause, ["node2"], state)]
-    assert [step for step in found if step.link or "etcd" in step.command] == []
+    advice_steps = [step for cause in RULES for step in steps_for(cause, ["node2"], state)]
+    assert [step for step in advice_steps if step.link or "etcd" in step.command] == []
 
 
 @pytest.mark.parametrize("procedure", Procedure)
@@ -137,7 +139,7 @@ def test_address_from_a_server_cannot_change_a_command(host: str, command: str) 
     assert steps_for("packet_loss", ["b"], state)[-1].command == command
 
 
-def test_command_has_the_members_own_address_not_that_of_a_tunnel() -> None:
+def test_command_uses_member_address_not_tunnel() -> None:
     state = FakeEtcdCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
     assert "-connect 10.0.0.2:2379 " in steps_for("certificate", ["b"], state)[0].command
@@ -149,7 +151,7 @@ def test_machine_is_named_by_its_member_too() -> None:
     assert "Check whether b (10.0.0.2) responds," in [step.what for step in steps_for("frozen", ["b"], state)]
 
 
-def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds() -> None:
+def test_etcdctl_uses_certificates_and_live_member() -> None:
     cluster = FakeEtcdCluster(calm_s=1)
     for name in "abc":
         cluster.connect(name, tool=ToolAccess({"endpoints": f"https://{name}:1", "cacert": "/my ca.crt", "eval": "x"}))
@@ -173,7 +175,7 @@ def test_no_etcdctl_for_ssh_recording() -> None:
     assert steps_for("duplicate_id", ["a"], state)[0].command == ""
 
 
-def test_fault_of_the_whole_network_does_not_single_out_the_member_in_its_commands() -> None:
+def test_network_wide_fault_singles_out_no_member() -> None:
     assert "use a only as an example" in steps_for("packet_loss", "abc", state_with(ToolAccess()))[0].why
     assert "example" not in steps_for("packet_loss", "a", state_with(ToolAccess()))[0].why
 
@@ -192,7 +194,7 @@ _POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'
     ],
 )
 def test_command_reads_the_log_of_the_distribution(name: str, log: str) -> None:
-    ca_file = next(known.ca_file for known in DISTRIBUTIONS if known.name == name)
+    ca_file = next(distribution.ca_file for distribution in DISTRIBUTIONS if distribution.name == name)
     state = state_with(ToolAccess({"cacert": ca_file}))
     assert " ".join(shlex.split(steps_for("stopped", ["a"], state)[1].command)[2:]) == log
 
@@ -220,9 +222,9 @@ def test_lost_quorum_says_how_many_members_must_come_back() -> None:
     ("host", "before"),
     [("b.example.com", ["ssh", "b.example.com"]), ("$(x)", []), ("127.0.0.1", []), ("-f", [])],
 )
-def test_command_for_a_host_has_ssh_and_the_times_of_the_incident(host: str, before: list[str]) -> None:
+def test_host_command_has_ssh_and_incident_times(host: str, before: list[str]) -> None:
     state = FakeEtcdCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
     command = "journalctl -u etcd -S '1970-01-01 01:00 UTC' -U '1970-01-01 01:04 UTC'"
-    found = steps_for("stopped", ["b"], state, 3_790 * NS)[0].command
-    assert shlex.split(found) == ([*before, command] if before else shlex.split(command))
+    host_command = steps_for("stopped", ["b"], state, 3_790 * NS)[0].command
+    assert shlex.split(host_command) == ([*before, command] if before else shlex.split(command))

@@ -1,4 +1,4 @@
-"""Sessions poll fast in these tests."""
+"""Fixtures that shorten the session poll interval."""
 
 import pytest
 

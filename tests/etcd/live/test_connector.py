@@ -1,4 +1,4 @@
-"""The direct connector: proxies, the addresses of members, and how often a failed handshake is repeated."""
+"""Tests for the direct connector: proxies, member addresses and handshake backoff."""
 
 import asyncio
 from dataclasses import replace
@@ -51,7 +51,7 @@ async def failure_of(connector: Connector) -> Failure:
 
 
 @pytest.mark.parametrize("is_encrypted", [True, False])
-async def test_proxy_forwards_the_stream_which_carries_secrets_only_with_tls(
+async def test_proxied_stream_carries_secrets_only_with_tls(
     is_encrypted: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     server, port = await serving(is_encrypted=is_encrypted)
@@ -91,7 +91,7 @@ async def test_failed_handshake_is_repeated_only_after_a_pause(monkeypatch: pyte
 
 
 @pytest.mark.parametrize(
-    ("own", "peer", "has_socket"),
+    ("own_address", "peer", "has_socket"),
     [
         ("etcd://localhost", "http://127.0.0.1:2380", True),
         ("unix://one:0", "unix://two:1", True),
@@ -99,10 +99,10 @@ async def test_failed_handshake_is_repeated_only_after_a_pause(monkeypatch: pyte
         ("etcd://10.0.0.1", "http://127.0.0.1:2380", False),
     ],
 )
-def test_only_a_member_on_this_machine_can_name_a_socket(own: str, peer: str, has_socket: bool) -> None:
+def test_only_a_member_on_this_machine_can_name_a_socket(own_address: str, peer: str, has_socket: bool) -> None:
     member = Member(client_urls=("unix:///run/etcd.sock", "unix://", "http://10.0.0.2:2379"), peer_urls=(peer,))
-    found = [str(address) for address in route_to(own).addresses_of(member)]
-    assert found == ["unix:///run/etcd.sock"] * has_socket + ["etcd://10.0.0.2:2379"]
+    addresses = [str(address) for address in route_to(own_address).addresses_of(member)]
+    assert addresses == ["unix:///run/etcd.sock"] * has_socket + ["etcd://10.0.0.2:2379"]
 
 
 def test_chosen_metrics_port_is_tried_with_and_without_tls() -> None:

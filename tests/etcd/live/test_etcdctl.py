@@ -1,4 +1,4 @@
-"""The options that the commands of advice give to etcdctl."""
+"""Tests for the etcdctl options in suggested commands."""
 
 import pytest
 
@@ -16,7 +16,7 @@ from helios_desktop.etcd.live.etcdctl import advice_programs, etcdctl_options, w
         (Address("https", "::1", 2379), " '--endpoints=https://[::1]:2379' --cacert=/ca --cert=/both --key=/both"),
     ],
 )
-def test_etcdctl_has_its_endpoint_and_only_the_options_that_it_needs(address: Address, options: str) -> None:
+def test_etcdctl_gets_endpoint_and_minimal_options(address: Address, options: str) -> None:
     access = with_user(ToolAccess(etcdctl_options(address, "/ca", "/both", "", skips_verify=False)), "ada")
     command = advice_programs(Capabilities(tool=access), "")["etcdctl"]
     assert command == f'env -i PATH="$PATH" etcdctl{options} --user=ada'

@@ -1,4 +1,4 @@
-"""The number of links is never too low, and a missing link is found."""
+"""Tests for counting peer links and detecting missing links."""
 
 import pytest
 
@@ -11,11 +11,11 @@ BEAT_NS = 5 * NS // 3
 
 def intervals(links: int, first_ns: int, size: int, count: int = 8) -> tuple[LinkBytes, ...]:
     """Return the intervals of 2 s of a member whose links all beat at the same time, which is the worst case."""
-    found: tuple[LinkBytes, ...] = ()
+    link_bytes: tuple[LinkBytes, ...] = ()
     for since_ns in range(0, count * 2 * NS, 2 * NS):
         beats = sum(since_ns <= at_ns < since_ns + 2 * NS for at_ns in range(first_ns, 20 * NS, BEAT_NS))
-        found = with_interval(found, LinkBytes(since_ns, since_ns + 2 * NS, links * beats * size))
-    return found
+        link_bytes = with_interval(link_bytes, LinkBytes(since_ns, since_ns + 2 * NS, links * beats * size))
+    return link_bytes
 
 
 @pytest.mark.parametrize(("version", "size"), [("3.5.16", 60), ("3.6.0-rc.1", 40)])
@@ -36,6 +36,6 @@ def test_links_are_unknown_for_other_versions_and_after_a_break() -> None:
 
 
 def test_heartbeats_of_links_are_no_raft_messages() -> None:
-    sent = {f'{SENT}{{To="a"}}': 120.0, f'{SENT}{{To="b"}}': 60.0}
-    assert raft_bytes(Scrape(1, sent, 2000), "3.5.16") == 0
-    assert raft_bytes(Scrape(1, sent | {f'{SENT}{{To="b"}}': 1120.0}, 2000), "3.5.16") == 1000
+    sent_bytes = {f'{SENT}{{To="a"}}': 120.0, f'{SENT}{{To="b"}}': 60.0}
+    assert raft_bytes(Scrape(1, sent_bytes, 2000), "3.5.16") == 0
+    assert raft_bytes(Scrape(1, sent_bytes | {f'{SENT}{{To="b"}}': 1120.0}, 2000), "3.5.16") == 1000

@@ -1,4 +1,4 @@
-"""One member is read through a load balancer or proxy."""
+"""Tests for polling a member through a load balancer or proxy."""
 
 import asyncio
 from typing import Any

@@ -1,4 +1,4 @@
-"""The etcd of this machine is found like etcdctl does."""
+"""Tests for discovering the local etcd configuration."""
 
 import os
 import sys
@@ -25,16 +25,16 @@ async def test_etcdctl_variables_are_read() -> None:
         "ETCDCTL_KEY": "client.key",
         "ETCDCTL_USER": "root:secret:word",
     }
-    found = await local_access(variables, True)
+    access = await local_access(variables, True)
     addresses = "etcds://one:2379,etcd://two:2379,etcd+http://three:2379"
-    assert found == LocalAccess(addresses, "ca.crt", "client.crt", "client.key", "root", "secret:word")
+    assert access == LocalAccess(addresses, "ca.crt", "client.crt", "client.key", "root", "secret:word")
     assert (await local_access({"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": "other"}, True)).password == "other"
 
 
 @pytest.fixture
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The root folder of a machine called node2, on which no port is open."""
-    moved = [
+    distributions = [
         Distribution(
             distribution.name,
             f"{tmp_path}{distribution.ca_file}",
@@ -44,7 +44,7 @@ def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
         )
         for distribution in DISTRIBUTIONS
     ]
-    monkeypatch.setattr(local_config, "DISTRIBUTIONS", moved)
+    monkeypatch.setattr(local_config, "DISTRIBUTIONS", distributions)
     monkeypatch.setattr(local_config, "_SOCKET_TABLES", (tmp_path / "tcp",))
     monkeypatch.setattr("platform.node", lambda: "node2.example.com")
     return tmp_path
@@ -104,10 +104,10 @@ async def test_key_that_only_root_can_read_needs_sudo(machine: Path, monkeypatch
     assert f"only root can read the certificates of kOps ({key}). Run this with sudo" in problem
 
 
-def test_scheme_of_the_first_etcd_address_is_that_of_all() -> None:
+def test_first_address_scheme_applies_to_all() -> None:
     first, second = parse_addresses("etcd://10.0.0.1,10.0.0.2:2380")
     assert str(first) == "etcd://10.0.0.1:2379"
     assert str(second) == "etcd://10.0.0.2:2380"
-    (encrypted,) = parse_addresses("etcds://10.0.0.1")
-    assert encrypted.is_encrypted is True
-    assert str(encrypted) == "etcds://10.0.0.1:2379"
+    (tls_address,) = parse_addresses("etcds://10.0.0.1")
+    assert tls_address.is_encrypted is True
+    assert str(tls_address) == "etcds://10.0.0.1:2379"

@@ -1,4 +1,4 @@
-"""At which address the members of a list are watched."""
+"""Tests for choosing the address at which each member is monitored."""
 
 import pytest
 
@@ -20,54 +20,54 @@ async def test_url_that_leads_to_the_member_is_chosen() -> None:
     first = FakeMember()
     async with FakeMember(number=2).serving() as second, FakeMember(number=7).serving() as stranger:
         first.members = {2: [CLOSED, stranger.url, second.url]}
-        async with watching(first) as watched:
-            await watched.until(lambda: watched.found)
-    assert watched.found["n2"].port == second.port
+        async with watching(first) as probe:
+            await probe.until(lambda: probe.found)
+    assert probe.found["n2"].port == second.port
 
 
-async def test_url_that_several_members_advertise_is_not_used_for_one_that_is_down() -> None:
+async def test_shared_url_is_not_used_for_down_member() -> None:
     first = FakeMember()
     first.members = {2: [CLOSED, "http://127.0.0.1:2"], 3: [CLOSED, "http://127.0.0.1:3"]}
-    async with watching(first) as watched:
-        await watched.until(lambda: watched.found)
-    assert {name: address.port for name, address in watched.found.items()} == {"n1": first.port, "n2": 2, "n3": 3}
+    async with watching(first) as probe:
+        await probe.until(lambda: probe.found)
+    assert {name: address.port for name, address in probe.found.items()} == {"n1": first.port, "n2": 2, "n3": 3}
 
 
 @pytest.mark.slow
-async def test_through_a_tunnel_no_other_member_is_watched() -> None:
+async def test_tunnel_disables_member_discovery() -> None:
     first = FakeMember()
     first.urls = [CLOSED]
     first.members = {2: ["http://127.0.0.1:2"]}
-    async with watching(first) as watched:
-        await watched.more_statuses(10)
-    assert watched.found == {}
+    async with watching(first) as probe:
+        await probe.more_statuses(10)
+    assert probe.found == {}
 
 
 @pytest.mark.slow
-async def test_local_server_at_the_address_of_a_tunnelled_member_gets_no_password() -> None:
+async def test_local_server_at_tunnelled_address_gets_no_password() -> None:
     first = FakeMember()
     async with FakeMember(number=7).serving() as stranger:
         first.urls = [stranger.url]
         stranger.has_users = True
-        async with watching(first, Credentials("root", "secret")) as watched:
-            await watched.until(lambda: stranger.calls)
-            await watched.more_statuses(10)
+        async with watching(first, Credentials("root", "secret")) as probe:
+            await probe.until(lambda: stranger.calls)
+            await probe.more_statuses(10)
     assert stranger.count(Call.LOGIN) == 0
 
 
 @pytest.mark.slow
-async def test_members_are_watched_if_only_the_first_advertises_a_wrong_url() -> None:
+async def test_wrong_url_of_first_member_does_not_stop_discovery() -> None:
     first = FakeMember()
     async with FakeMember(number=2).serving() as second:
         first.urls = [CLOSED]
         first.members = {2: [second.url]}
-        async with watching(first) as watched:
-            await watched.until(lambda: watched.found)
-    assert watched.found["n2"].port == second.port
+        async with watching(first) as probe:
+            await probe.until(lambda: probe.found)
+    assert probe.found["n2"].port == second.port
 
 
 @pytest.mark.slow
-async def test_member_that_is_down_at_first_is_named_and_later_watched_at_its_new_address() -> None:
+async def test_initially_down_member_is_found_at_new_address() -> None:
     first = FakeMember()
     first.members = {2: ["http://127.0.0.1:2", CLOSED], 3: ["http://127.0.0.1:2"]}
     async with first.serving(), FakeMember(number=2).serving() as second:

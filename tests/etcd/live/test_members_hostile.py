@@ -1,4 +1,4 @@
-"""A member list cannot make the program connect to any number of addresses."""
+"""Tests that a malicious member list cannot trigger unlimited connections."""
 
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -10,15 +10,15 @@ from tests.support.etcd.hostile_member import Asked, honest, serving
 
 
 async def test_no_address_is_tried_beyond_the_limit() -> None:
-    tried: list[int] = []
+    attempts: list[int] = []
 
-    def respond(asked: Asked) -> list[bytes]:
-        tried.append(asked.member_id)
-        return honest(asked)
+    def respond(request: Asked) -> list[bytes]:
+        attempts.append(request.member_id)
+        return honest(request)
 
     async with serving(respond, members=2) as ports:
         member = Member("1", "a", tuple(f"http://127.0.0.1:{port}" for port in ports))
         endpoint = Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials())
         finder = MemberFinder(endpoint, Connector(endpoint), iter([True, False]).__next__)
         await finder.find(MemberList(members=(member,)), "1", is_front=False)
-    assert tried == [1]
+    assert attempts == [1]

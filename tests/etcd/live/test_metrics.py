@@ -1,4 +1,4 @@
-"""What is recorded of the responses to `/metrics`."""
+"""Tests for extracting measurements from `/metrics` responses."""
 
 from collections.abc import Sequence
 
@@ -38,7 +38,7 @@ def written_between(before: tuple[int, ...], after: tuple[int, ...]) -> Sequence
     return disk_writes(between(first, second))
 
 
-def test_wal_fsync_latency_is_that_since_the_last_metrics() -> None:
+def test_wal_fsync_latency_covers_scrape_interval() -> None:
     (writes,) = written_between((50, 50, 50, 50), (50, 150, 152, 153))
     stats = writes.stats
     assert writes.name == "WAL fsync"
@@ -50,11 +50,11 @@ def test_wal_fsync_latency_is_that_since_the_last_metrics() -> None:
     assert written_between((5, 5, 5, 5), (5, 5, 5, 5)) == ()
 
 
-def test_first_metrics_have_the_quota_but_nothing_that_was_counted_before() -> None:
+def test_first_scrape_has_quota_but_no_counters() -> None:
     assert between(None, {QUOTA: 2e9, FAILED: 5, STARTED: 900}) == Scrape(5, {QUOTA: 2e9}, uptime_s=100)
 
 
-def test_restart_shows_in_a_counter_that_fell_or_in_a_young_process() -> None:
+def test_restart_detected_by_counter_reset_or_uptime() -> None:
     assert between({FAILED: 5}, {FAILED: 1}) == Scrape(5, {}, has_restarted=True)
     assert between({STARTED: 900}, {STARTED: 999}) == Scrape(5, {}, uptime_s=1, has_restarted=True)
 
@@ -69,7 +69,7 @@ def test_impossible_metrics_are_refused(value: str) -> None:
         read_metrics(f"{ID}{QUOTA} 1\n{FAILED} {value}")
 
 
-def test_optional_metrics_are_rounded_and_unknown_if_they_are_impossible() -> None:
+def test_optional_metrics_rounded_or_unknown_if_invalid() -> None:
     lines = (
         "process_resident_memory_bytes 1.23456789e+08",
         "process_max_fds 1.8446744073709552e+19",

@@ -1,4 +1,4 @@
-"""The report that follows from the observations of an etcd member."""
+"""Tests for building a report from an etcd member's observations."""
 
 import pytest
 
@@ -24,7 +24,7 @@ def at(seconds: float) -> int:
     return START_NS + round(seconds * NS)
 
 
-def test_status_has_its_request_time_and_the_delay_beyond_the_network() -> None:
+def test_status_has_request_time_and_server_delay() -> None:
     cluster = idle_cluster(2)
     cluster.run(2)
     response = {"header": HEADER, "leader": "2", "raftTerm": "3", "errors": ["memberID:2 alarm:NOSPACE ", "no leader"]}
@@ -38,7 +38,7 @@ def test_status_has_its_request_time_and_the_delay_beyond_the_network() -> None:
     assert status.alarms == (Alarm("no_space", "b"),)
 
 
-def test_member_whose_status_times_out_is_known_from_its_member_list() -> None:
+def test_member_list_identifies_member_on_status_timeout() -> None:
     cluster = idle_cluster(2)
     members = [member.as_listed() for member in cluster.members.values()]
     cluster.respond("a", MEMBER_LIST, {"header": HEADER, "members": members})
@@ -93,7 +93,7 @@ def test_silence_of_a_new_leader_begins_with_its_election() -> None:
     assert contacts_of(cluster, "c") == {"b": Contact(None, at(9.5))}
 
 
-def test_restart_drops_what_the_old_process_reported_but_a_lost_connection_does_not() -> None:
+def test_restart_clears_report_but_disconnect_does_not() -> None:
     cluster = idle_cluster(2)
     cluster.run(3)
     cluster.respond("b", METRICS, Scrape(5, {}, 2000, uptime_s=100))
@@ -111,7 +111,7 @@ def test_restart_drops_what_the_old_process_reported_but_a_lost_connection_does_
     assert report.restart.value == Restart(at(3), 100 * NS, NS)
 
 
-def test_statuses_of_a_higher_term_are_dropped_when_the_term_falls() -> None:
+def test_term_regression_drops_higher_term_statuses() -> None:
     cluster = idle_cluster(2)
     cluster.change("ab", term=5)
     cluster.run(3)
@@ -120,7 +120,7 @@ def test_statuses_of_a_higher_term_are_dropped_when_the_term_falls() -> None:
     assert [status.term for status in cluster.report("a").statuses] == [2]
 
 
-def test_learner_waits_for_its_name_in_the_list_of_another_member() -> None:
+def test_learner_name_comes_from_peer_member_list() -> None:
     cluster = idle_cluster(2)
     cluster.change("b", is_learner=True, has_member_list=False, list_entry={"name": "", "clientURLs": []})
     cluster.run(2)
@@ -131,7 +131,7 @@ def test_learner_waits_for_its_name_in_the_list_of_another_member() -> None:
     assert cluster.report("b").statuses[-1].leader == "a"
 
 
-def test_promoted_learner_votes_although_an_older_member_list_was_read_later() -> None:
+def test_stale_member_list_does_not_undo_promotion() -> None:
     cluster = idle_cluster(2)
     new = [member.as_listed() for member in cluster.members.values()]
     old = [new[0], new[1] | {"isLearner": True}]

@@ -1,4 +1,4 @@
-"""What the monitor says about the faults of an etcd cluster. What was done to it, and when, is in the captures."""
+"""Fault detection tests using etcd captures, which also record each injected fault and its time."""
 
 import pytest
 
@@ -44,7 +44,7 @@ def test_cluster_without_quorum_is_critical() -> None:
     assert state_at("no_quorum", 40).health.writes is Writes.WORKING
 
 
-def test_member_without_a_leader_is_partitioned_while_the_others_have_one() -> None:
+def test_only_leaderless_member_is_partitioned() -> None:
     state = state_at("follower_partitioned", 16)
     health = state.health
     assert health.members["n2"].reachability is Reachability.PARTITIONED
@@ -65,7 +65,7 @@ def test_learner_does_not_vote_even_before_it_has_started(at_s: int, members: in
     assert state.health.votes.voters == voters
 
 
-def test_member_that_gets_its_name_at_its_first_start_was_added_once() -> None:
+def test_member_named_at_first_start_is_added_once() -> None:
     changes = [body for body in bodies_of("learner_and_members") if isinstance(body, PeerChange)]
     assert [change.event_type for change in changes] == ["added", "promoted", "removed"]
     assert changes[1].peer_id == changes[2].peer_id == "n4"

@@ -1,4 +1,4 @@
-"""Who the members are, from member lists that are incomplete or ambiguous."""
+"""Tests for resolving membership from incomplete or ambiguous member lists."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.support.etcd.captures import state_at
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
-def test_member_with_the_name_of_another_changes_neither_the_leader_nor_an_incident() -> None:
+def test_duplicate_name_affects_no_leader_or_incident() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.more_members.append({"ID": "171", "name": "a", "clientURLs": ["http://d:1"]})
     cluster.run(2)
@@ -38,7 +38,7 @@ def test_member_that_was_started_without_a_name_has_its_id() -> None:
     assert cluster.state.health.leader == "1"
 
 
-def test_member_that_was_never_started_counts_for_the_quorum_unless_it_is_a_learner() -> None:
+def test_unstarted_member_counts_for_quorum_unless_learner() -> None:
     health = state_at("learner_and_members", 9).health
     assert health.level == Health.DEGRADED
     assert health.tolerance == 1

@@ -1,4 +1,4 @@
-"""A member that speaks gRPC like any other, and attacks with its metrics."""
+"""Tests for malicious `/metrics` responses from an otherwise normal member."""
 
 import gzip
 import random
@@ -22,7 +22,7 @@ from tests.support.etcd.hostile_member import ON_METRICS, Respond, honest, http,
 @asynccontextmanager
 async def scraper_of(respond: Respond) -> AsyncIterator[Scraper]:
     """Yield a scraper that has found the metrics of a member, which responds like this from now on."""
-    async with serving(lambda asked: respond(asked) if asked.number else honest(asked)) as (port,):
+    async with serving(lambda request: respond(request) if request.number else honest(request)) as (port,):
         scraper = Scraper(Connector(Endpoint(parse_address(f"etcd://127.0.0.1:{port}"), Credentials())))
         try:
             await scraper.read("1")
@@ -41,9 +41,9 @@ def _no_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize("attack", [name for name in ON_METRICS if name != "trickled metrics"])
 async def test_attack_is_ended_by_a_limit(attack: str) -> None:
     async with scraper_of(ON_METRICS[attack]) as scraper:
-        with pytest.raises(CallError) as raised:
+        with pytest.raises(CallError) as exc_info:
             await scraper.read("1")
-    assert raised.value.failure.cause is not Cause.TIMEOUT
+    assert exc_info.value.failure.cause is not Cause.TIMEOUT
 
 
 @pytest.mark.slow

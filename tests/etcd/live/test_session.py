@@ -1,4 +1,4 @@
-"""A session with an etcd member whose responses are set by the test. `tests/e2e/etcd` has a real cluster."""
+"""Session tests against a fake etcd member. See `tests/e2e/etcd` for tests against a real cluster."""
 
 import time
 from dataclasses import replace
@@ -36,62 +36,62 @@ async def time_out(*_arguments: Any) -> Any:
 
 async def test_only_status_and_member_list_are_called() -> None:
     member = FakeMember(status_of(2), GRPCError(Status.INTERNAL, "broken"), status_of(1), status_of(0))
-    async with watching(member, ROOT) as watched:
-        await watched.until(lambda: watched.leaders[-1:] == ["0"] and watched.has_metrics)
+    async with watching(member, ROOT) as probe:
+        await probe.until(lambda: probe.leaders[-1:] == ["0"] and probe.has_metrics)
     assert {call for call, _request in member.calls} == {Call.STATUS, Call.MEMBER_LIST}
-    assert watched.phases[1:3] == [(Phase.LIVE, Cause.NONE), (Phase.BACKOFF, Cause.SERVER_ERROR)]
+    assert probe.phases[1:3] == [(Phase.LIVE, Cause.NONE), (Phase.BACKOFF, Cause.SERVER_ERROR)]
 
 
 @pytest.mark.slow
 async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
     member = FakeMember()
     member.members = {2: [], 3: []}
-    async with watching(member) as watched:
-        await watched.more_statuses(1)
+    async with watching(member) as probe:
+        await probe.more_statuses(1)
         member.members, member.statuses = {2: []}, [status_of(1, index=6)]
-        await watched.more_statuses()
-    assert ["n3" in item.text for item in watched.observations if item.source == MEMBER_LIST] == [True, False]
+        await probe.more_statuses()
+    assert ["n3" in item.text for item in probe.observations if item.source == MEMBER_LIST] == [True, False]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("leader", "entries_per_write", "lists"), [(2, 1, 3), (2, 2, 8), (1, 1, 8)], ids=["writes", "more", "leader"]
 )
-async def test_follower_is_rarely_asked_for_its_members_while_it_applies_only_writes(
+async def test_follower_member_list_rarely_polled_during_writes(
     leader: int, entries_per_write: int, lists: int
 ) -> None:
     statuses = [status_of(leader, index=10 + entries_per_write * writes) for writes in range(9)]
     for writes, status in enumerate(statuses):
         status["header"]["revision"] = str(writes)
     member = FakeMember(statuses[0])
-    async with watching(member) as watched:
-        await watched.more_statuses(5)
+    async with watching(member) as probe:
+        await probe.more_statuses(5)
         before = member.count(Call.MEMBER_LIST)
         member.statuses = [*statuses[1:]]
-        await watched.more_statuses(10)
+        await probe.more_statuses(10)
     assert member.count(Call.MEMBER_LIST) - before == lists
 
 
 @pytest.mark.slow
-async def test_slowdown_makes_polls_rarer_and_is_folded() -> None:
-    async with FakeMember().serving() as member, session_with(member.endpoint(), slowdown=2) as watched:
-        await watched.more_statuses(12)
-    times_ns = [observation.received_ns for observation in watched.observations if observation.source == STATUS]
+async def test_slowdown_reduces_polling_and_updates_state() -> None:
+    async with FakeMember().serving() as member, session_with(member.endpoint(), slowdown=2) as probe:
+        await probe.more_statuses(12)
+    times_ns = [observation.received_ns for observation in probe.observations if observation.source == STATUS]
     assert times_ns[-1] - times_ns[0] > 18 * NS // 50  # see `short_periods`
-    (observer,) = apply_observation(ClusterState(), watched.observations[0])[0].observers.values()
+    (observer,) = apply_observation(ClusterState(), probe.observations[0])[0].observers.values()
     assert observer.capabilities.status_period_ns == 2 * NS
     assert observer.capabilities.slowdown == 2
 
 
 @pytest.mark.slow
-async def test_data_hash_is_read_only_if_asked_for_and_needs_no_second_login() -> None:
+async def test_data_hash_is_read_on_demand_with_same_login() -> None:
     member = FakeMember()
     member.has_users = True
-    async with watching(member, ROOT) as watched:
-        await watched.more_statuses()
+    async with watching(member, ROOT) as probe:
+        await probe.more_statuses()
         assert member.count(Call.DATA_HASH) == 0
-        await watched.session.read_data_hash(7, 1)
-    assert any(observation.source == DATA_HASH for observation in watched.observations)
+        await probe.session.read_data_hash(7, 1)
+    assert any(observation.source == DATA_HASH for observation in probe.observations)
     assert (Call.DATA_HASH, {"revision": "7"}) in member.calls
     assert member.count(Call.LOGIN) == 1
 
@@ -100,8 +100,8 @@ async def test_data_hash_is_read_only_if_asked_for_and_needs_no_second_login() -
 async def test_login_happens_once_and_only_if_the_member_requires_it() -> None:
     member = FakeMember()
     member.has_users = True
-    async with watching(member, ROOT) as watched:
-        await watched.more_statuses()
+    async with watching(member, ROOT) as probe:
+        await probe.more_statuses()
     logins = [request for call, request in member.calls if call is Call.LOGIN]
     assert logins == [{"name": "root", "password": "secret"}]
 
@@ -110,14 +110,14 @@ async def test_refused_login_is_not_repeated() -> None:
     member = FakeMember()
     member.has_users = True
     member.login = GRPCError(Status.UNKNOWN, "etcdserver: authentication failed, invalid user ID or password")
-    async with watching(member, ROOT) as watched:
-        await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.BAD_CREDENTIALS)])
+    async with watching(member, ROOT) as probe:
+        await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.BAD_CREDENTIALS)])
     assert member.count(Call.LOGIN) == 1
 
 
 async def test_user_without_a_role_learns_how_to_get_one() -> None:
-    async with watching(FakeMember(GRPCError(Status.PERMISSION_DENIED, "etcdserver: permission denied"))) as watched:
-        await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.NOT_ADMIN)])
+    async with watching(FakeMember(GRPCError(Status.PERMISSION_DENIED, "etcdserver: permission denied"))) as probe:
+        await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.NOT_ADMIN)])
     assert "Grant it the role root" in explain(Cause.NOT_ADMIN, "", "member").next_step
 
 
@@ -125,46 +125,46 @@ async def test_login_without_quorum_is_not_repeated_immediately() -> None:
     member = FakeMember()
     member.has_users = True
     member.login = GRPCError(Status.UNAVAILABLE, "etcdserver: request timed out")
-    async with watching(member, ROOT) as watched:
-        await watched.until(lambda: (Phase.BACKOFF, Cause.SERVER_ERROR) in watched.phases)
+    async with watching(member, ROOT) as probe:
+        await probe.until(lambda: (Phase.BACKOFF, Cause.SERVER_ERROR) in probe.phases)
         member.has_users = False
-        await watched.until(lambda: watched.phases[-1][0] is Phase.LIVE)
+        await probe.until(lambda: probe.phases[-1][0] is Phase.LIVE)
     assert member.count(Call.LOGIN) == 1
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("do_metrics_hang", [False, True])
-async def test_member_whose_calls_time_out_is_connected_only_while_its_metrics_respond(
+async def test_metrics_keep_member_connected_during_timeouts(
     do_metrics_hang: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with watching(FakeMember()) as watched:
-        await watched.until(lambda: watched.has_metrics)
+    async with watching(FakeMember()) as probe:
+        await probe.until(lambda: probe.has_metrics)
         monkeypatch.setattr(EtcdClient, "read", time_out)
         if do_metrics_hang:
             monkeypatch.setattr(Scraper, "read", time_out)
-            await watched.until(lambda: watched.phases[-1] == (Phase.BACKOFF, Cause.NO_RESPONSE))
+            await probe.until(lambda: probe.phases[-1] == (Phase.BACKOFF, Cause.NO_RESPONSE))
         else:
-            await watched.until(lambda: "" in watched.leaders)
+            await probe.until(lambda: "" in probe.leaders)
 
 
-async def test_member_that_has_never_sent_a_status_is_connected_if_its_metrics_respond(
+async def test_metrics_connect_member_without_any_status(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(EtcdClient, "read", time_out)
-    async with watching(FakeMember()) as watched:
-        await watched.until(lambda: watched.has_metrics)
-    assert set(watched.leaders) == {""}
+    async with watching(FakeMember()) as probe:
+        await probe.until(lambda: probe.has_metrics)
+    assert set(probe.leaders) == {""}
 
 
 @pytest.mark.slow
 async def test_metrics_of_another_member_are_not_observed() -> None:
     member = FakeMember()
-    own, member.metrics = member.metrics, FakeMember(number=2).metrics
-    async with watching(member) as watched:
-        await watched.more_statuses(10)
-        assert not watched.has_metrics
-        member.metrics = own
-        await watched.until(lambda: watched.has_metrics)
+    own_metrics, member.metrics = member.metrics, FakeMember(number=2).metrics
+    async with watching(member) as probe:
+        await probe.more_statuses(10)
+        assert not probe.has_metrics
+        member.metrics = own_metrics
+        await probe.until(lambda: probe.has_metrics)
 
 
 async def test_http_port_is_rejected() -> None:
@@ -172,14 +172,14 @@ async def test_http_port_is_rejected() -> None:
         endpoint = member.endpoint()
         async with session_with(
             replace(endpoint, address=replace(endpoint.address, port=member.metrics_port))
-        ) as watched:
-            await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.NOT_FOUND)])
+        ) as probe:
+            await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.NOT_FOUND)])
 
 
 @pytest.mark.parametrize("reply", [GRPCError(Status.UNIMPLEMENTED, "unknown service"), {}])
 async def test_other_grpc_server_is_rejected(reply: Reply) -> None:
-    async with watching(FakeMember(reply)) as watched:
-        await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.NOT_FOUND)])
+    async with watching(FakeMember(reply)) as probe:
+        await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.NOT_FOUND)])
 
 
 @pytest.mark.slow
@@ -189,9 +189,9 @@ async def test_check_of_a_learner_counts_no_members() -> None:
         prepare_steps(member.endpoint(), time.time_ns, watch_s=0, status_s=60) as steps,
     ):
         await steps[CheckStep.MEMBER_STATUS]()
-        found = await steps[CheckStep.MEMBERS]()
-    assert found.text == "1 is a learner, and does not know the other members."
-    assert found.advice == "Connect to a voting member."
+        result = await steps[CheckStep.MEMBERS]()
+    assert result.text == "1 is a learner, and does not know the other members."
+    assert result.advice == "Connect to a voting member."
 
 
 @pytest.mark.slow
@@ -200,10 +200,10 @@ async def test_check_of_a_learner_counts_no_members() -> None:
     [{**status_of(2), "errors": ["x" * MAX_RESPONSE_BYTES]}, {**status_of(2), "raftIndex": 2**64 - 1}],
     ids=["too large", "impossible number"],
 )
-async def test_odd_response_is_a_connection_problem_and_polling_continues(odd: Reply) -> None:
-    async with watching(FakeMember(status_of(2), odd, status_of(3))) as watched:
-        await watched.until(lambda: "3" in watched.leaders)
-    assert [phase for phase, _cause in watched.phases] == [Phase.CONNECTING, Phase.LIVE, Phase.BACKOFF, Phase.LIVE]
+async def test_invalid_response_is_reported_and_polling_continues(odd: Reply) -> None:
+    async with watching(FakeMember(status_of(2), odd, status_of(3))) as probe:
+        await probe.until(lambda: "3" in probe.leaders)
+    assert [phase for phase, _cause in probe.phases] == [Phase.CONNECTING, Phase.LIVE, Phase.BACKOFF, Phase.LIVE]
 
 
 @pytest.mark.slow
@@ -212,12 +212,12 @@ async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool)
     member = FakeMember()
     member.members = {}
     member.urls = ["http://127.0.0.1:1"] if is_tunnel else []
-    async with watching(member) as watched:
-        await watched.more_statuses()
+    async with watching(member) as probe:
+        await probe.more_statuses()
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(EtcdClient, "read", AsyncMock(side_effect=CallError(Failure(Cause.REFUSED))))
-            await watched.until(lambda: watched.phases[-1] == (Phase.BACKOFF, Cause.REFUSED))
-    state = watched.state
+            await probe.until(lambda: probe.phases[-1] == (Phase.BACKOFF, Cause.REFUSED))
+    state = probe.state
     for _second in range(10):
         state, _events = apply_observation(state, tick(state.now_ns + NS))
     [condition] = find_conditions(state).conditions

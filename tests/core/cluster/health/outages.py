@@ -1,4 +1,4 @@
-"""Restarts the nodes of a cluster, and checks the outages that their uptimes prove. Times are seconds of the run."""
+"""Helpers that restart nodes and check the outages inferred from uptimes. Times are seconds into the run."""
 
 from collections.abc import Collection, Mapping
 

@@ -1,4 +1,4 @@
-"""A cluster whose servers send only the guide's messages."""
+"""Fake cluster whose servers send only the documented Helios protocol messages."""
 
 from collections.abc import Callable, Collection
 from typing import Any
@@ -41,24 +41,24 @@ class FakeSpecCluster(ReducerDriver):
 
     def run(self, seconds: int) -> list[ClusterHealth]:
         """Return the health of each second. `own` replaces parts of a node's status."""
-        seen = []
+        health_history = []
         for _second in range(seconds):
             if self.now_ns // NS % 5 == 0:
                 self.commit += self.writes
                 for node in (node for node in self.nodes if node not in self.silent):
                     self.report(node)
             self.wait(1)
-            seen.append(self.state.health)
-        return seen
+            health_history.append(self.state.health)
+        return health_history
 
     def write(self, *counts: int) -> list[ClusterHealth]:
         """Commit so many entries before each of the next statuses, and then none. Return the health of each second."""
-        seen = []
+        health_history = []
         for count in counts:
             self.writes = count
-            seen += self.run(5)
+            health_history += self.run(5)
         self.writes = 0
-        return seen
+        return health_history
 
     def report_uptime(self, node: str, seconds: int) -> None:
         """Send an `uptime` message."""
@@ -101,7 +101,7 @@ class FakeSpecCluster(ReducerDriver):
     def alerts(self) -> list[tuple[int, str]]:
         """Return the second of the run and the level of each notification."""
         _rows, history = replay_with_history(self.observations, self.observations[0].received_ns)
-        return [(round(news.at), news.level) for news in history.sent() if news.is_about_cluster]
+        return [(round(alert.at), alert.level) for alert in history.sent() if alert.is_about_cluster]
 
 
 def address_of(node: str) -> str:

@@ -1,4 +1,4 @@
-"""Who leads if gateways are missing or stopped, and if members lag or name different leaders."""
+"""Tests for leader detection with missing gateways, lagging members and conflicting reports."""
 
 import pytest
 
@@ -30,15 +30,15 @@ def test_new_leader_can_be_a_node_without_a_status() -> None:
     assert "leader_lost" not in types(driver.events)
 
 
-@pytest.mark.parametrize("named", ["node4", ""])
-def test_follower_in_an_earlier_term_does_not_depose_the_leader(named: str) -> None:
+@pytest.mark.parametrize("reported_leader", ["node4", ""])
+def test_stale_follower_does_not_depose_leader(reported_leader: str) -> None:
     driver = ReducerDriver("node2", "node3")
-    driver.status("node3", term=4, leader=named)
+    driver.status("node3", term=4, leader=reported_leader)
     driver.status("node2", term=5)
     assert driver.state.health.leader == "node1"
     driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(5)
-    driver.status("node3", term=4, leader=named)
+    driver.status("node3", term=4, leader=reported_leader)
     assert driver.state.health.leader == "node1"
     assert "leader_lost" not in types(driver.events)
 
@@ -52,7 +52,7 @@ def test_follower_cannot_lead_its_term_again() -> None:
     assert driver.state.health.leader is None
 
 
-def test_election_is_no_leader_only_if_a_majority_knows_none() -> None:
+def test_no_leader_requires_leaderless_majority() -> None:
     driver = watched(*THREE)
     driver.wait(STATUS_PERIOD_S)
     driver.status("node2", "Candidate", 2, leader="")
@@ -70,7 +70,7 @@ def go_status(driver: ReducerDriver, state: str, last_contact_s: int) -> None:
     driver.real_status("node1", state, peers=peers)
 
 
-def test_rest_response_does_not_make_a_deposed_leader_the_leader_again() -> None:
+def test_rest_response_does_not_restore_deposed_leader() -> None:
     driver = ReducerDriver("node1")
     go_status(driver, "Leader", START_S)
     driver.wait(3 * STATUS_PERIOD_S)
@@ -81,7 +81,7 @@ def test_rest_response_does_not_make_a_deposed_leader_the_leader_again() -> None
     assert driver.state.health.leader is None
 
 
-def test_refused_connection_of_the_only_gateway_leaves_the_leader_unknown() -> None:
+def test_leader_unknown_when_only_gateway_refuses() -> None:
     driver = ReducerDriver("localhost:8081")
     driver.status("localhost:8081", "Leader", node="node1")
     driver.phase("localhost:8081", Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -102,8 +102,10 @@ def test_leader_of_half_of_the_members_cannot_write() -> None:
         for node, other in (("node3", "node4"), ("node4", "node3")):
             driver.status(node, "Candidate", term, members=four)
             driver.frame(node, "latency", latency(peer(other) | {"last_contact_unix": driver.now_ns // NS}))
-        seen = {"node2": driver.now_ns // NS, "node3": since_s, "node4": since_s}
-        driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
+        last_contacts = {"node2": driver.now_ns // NS, "node3": since_s, "node4": since_s}
+        driver.frame(
+            "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
+        )
     health = viewed(driver).health
     assert health.headline == "No leader, writes are stopped"
     assert health.detail.endswith("No candidate gets the votes of a majority.")
@@ -123,7 +125,7 @@ def test_leader_whose_gateway_is_down_still_leads_its_term() -> None:
     assert driver.state.health.leader == "node1"
 
 
-def test_leader_is_known_although_two_other_nodes_claim_one_id() -> None:
+def test_leader_known_despite_duplicate_node_id() -> None:
     driver = watched(*THREE)
     driver.status("node3", node="node2", members=THREE, leader="node1")
     driver.wait(STATUS_PERIOD_S)
@@ -155,9 +157,9 @@ def test_leaders_in_different_terms_are_no_split_brain() -> None:
 def test_leader_known_to_one_node_is_the_clusters_leader() -> None:
     driver = ReducerDriver("gw1:8443", "gw2:8443")
     driver.real_status("gw2:8443", node="node2")
-    alone = driver.state
+    first_state = driver.state
     driver.real_status("gw1:8443", "Leader", node="node1")
-    assert alone.health.leader is None
+    assert first_state.health.leader is None
     assert driver.state.health.leader == "node1"
     node3 = driver.node("node3")
     # It has no gateway: only its membership is known.
@@ -165,7 +167,7 @@ def test_leader_known_to_one_node_is_the_clusters_leader() -> None:
     assert node3.commit_index is None
 
 
-def test_leader_stays_deposed_if_too_many_members_are_in_a_later_term() -> None:
+def test_leader_stays_deposed_by_later_terms() -> None:
     driver = ReducerDriver()
     members = ("node1", "node2", "node3", "node4")
     driver.live(*members)

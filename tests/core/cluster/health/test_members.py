@@ -1,4 +1,4 @@
-"""The members of the cluster, and how they are added and removed."""
+"""Tests for tracking membership changes."""
 
 import pytest
 
@@ -14,15 +14,15 @@ from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, late
 
 def test_pushed_peer_change_updates_the_members_immediately() -> None:
     driver = three_live()
-    added = {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"}
-    assert types(driver.frame("node1", "peer_change", added)) == ["peer_change"]
+    addition = {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"}
+    assert types(driver.frame("node1", "peer_change", addition)) == ["peer_change"]
     assert list(driver.state.nodes) == [*THREE, "node4"]
     assert types(driver.status("node2")) == []
     assert "node4" in driver.state.nodes
     four = (*THREE, "node4")
     assert types(driver.beat(members=four, but=("node4",))) == []
-    removed = {"event_type": "removed", "peer_id": "node4", "peer_address": ""}
-    assert types(driver.frame("node1", "peer_change", removed)) == ["peer_change"]
+    removal = {"event_type": "removed", "peer_id": "node4", "peer_address": ""}
+    assert types(driver.frame("node1", "peer_change", removal)) == ["peer_change"]
     assert list(driver.state.nodes) == list(THREE)
     assert types(driver.status("node2", members=four)) == []
     assert list(driver.state.nodes) == list(THREE)
@@ -42,9 +42,9 @@ def test_missing_peer_change_is_inferred_once() -> None:
     four = (*THREE, "node4")
     events = driver.beat(members=four, but=("node4",))
     assert types(events) == ["peer_change"]
-    derived = next(event for event in events if event.is_derived)
-    assert derived.body == PeerChange("node4", "added")
-    assert len(derived.evidence) == 2
+    inferred_event = next(event for event in events if event.is_derived)
+    assert inferred_event.body == PeerChange("node4", "added")
+    assert len(inferred_event.evidence) == 2
     driver.wait(5)
     events = driver.beat()
     assert types(events) == ["peer_change"]
@@ -65,7 +65,7 @@ def test_removed_member_has_no_open_gaps() -> None:
     assert all(gap.until_ns is not None for gap in driver.state.gaps)
 
 
-def test_removed_member_has_no_gap_even_if_its_gateway_has_another_name() -> None:
+def test_removed_member_with_gateway_alias_has_no_gap() -> None:
     driver = ReducerDriver("gw1:8443", "gw3:8443")
     driver.status("gw1:8443", "Leader", node="node1")
     driver.status("gw3:8443", node="node3")
@@ -97,7 +97,7 @@ def test_first_status_of_a_leader_adds_no_members() -> None:
     assert list(driver.state.nodes) == [*THREE, "node4"]
 
 
-def test_first_status_of_a_follower_does_not_change_the_leaders_member_list() -> None:
+def test_first_follower_status_keeps_member_list() -> None:
     driver = ReducerDriver("node1", "node2")
     driver.real_status("node1", "Leader")
     driver.real_status("node2", members=(*THREE, "node4"))
@@ -118,8 +118,10 @@ def test_member_that_was_just_added_again_is_not_unreachable() -> None:
     driver.wait(STATUS_PERIOD_S)
     driver.beat(members=("node1", "node2"))
     driver.frame("node1", "peer_change", {"peer_id": "node3", "event_type": "added"})
-    seen = {"node2": driver.now_ns // NS, "node3": START_S}
-    driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
+    last_contacts = {"node2": driver.now_ns // NS, "node3": START_S}
+    driver.frame(
+        "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
+    )
     assert viewed(driver).health.members["node3"].reachability is Reachability.UNKNOWN
 
 

@@ -1,4 +1,4 @@
-"""The monitor's own trouble is never that of the cluster."""
+"""Tests that the monitor's own delays are not attributed to the cluster."""
 
 import pytest
 
@@ -8,14 +8,14 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_slow_tunnel_is_no_starved_member(size: int) -> None:
+def test_slow_tunnel_is_not_starvation(size: int) -> None:
     cluster = FakeEtcdCluster(size)
     cluster.change("abc"[:size], took_ms=290)
     cluster.run(12)
     assert cluster.incidents == []
 
 
-def test_slow_status_over_a_slow_tunnel_is_no_starved_member() -> None:
+def test_slow_status_over_tunnel_is_not_starvation() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("abc", took_ms=150)
     cluster.change("a", status_wait_ms=600)
@@ -23,7 +23,7 @@ def test_slow_status_over_a_slow_tunnel_is_no_starved_member() -> None:
     assert "starved" not in [cause for cause, _nodes, _is_over in cluster.findings]
 
 
-def test_delays_that_a_late_monitor_measured_blame_nobody() -> None:
+def test_monitor_stall_blames_no_member() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("a", took_ms=700)
     for _second in range(12):
@@ -32,7 +32,7 @@ def test_delays_that_a_late_monitor_measured_blame_nobody() -> None:
     assert "starved" not in [cause for cause, _nodes, _is_over in cluster.findings]
 
 
-def test_members_that_respond_after_each_late_tick_are_not_missing() -> None:
+def test_late_ticks_do_not_mark_members_missing() -> None:
     cluster = FakeEtcdCluster()
     cluster.now_ns += NS // 10
     cluster.poll()
@@ -41,7 +41,7 @@ def test_members_that_respond_after_each_late_tick_are_not_missing() -> None:
     assert find_conditions(cluster.state).conditions == ()
 
 
-def test_sleep_is_a_blind_span_if_a_status_precedes_the_first_tick() -> None:
+def test_suspend_detected_when_status_precedes_tick() -> None:
     cluster = FakeEtcdCluster()
     cluster.hurry(62)
     assert [((span.until_ns or 0) - span.since_ns) // NS for span in cluster.state.blind_spans] == [60]
@@ -49,7 +49,7 @@ def test_sleep_is_a_blind_span_if_a_status_precedes_the_first_tick() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("before", "after"), [("", "a"), ("a", ""), ("", "")])
-def test_sleep_in_which_writes_were_applied_lengthens_no_outage(before: str, after: str) -> None:
+def test_suspend_with_writes_does_not_extend_outage(before: str, after: str) -> None:
     cluster = FakeEtcdCluster()
     for leader in (before, after):
         cluster.change("abc", leader=leader)

@@ -1,4 +1,4 @@
-"""The exceptions of `outages.py` that no recording needs. Each keeps an outage from claiming too much or too little."""
+"""Tests for the edge cases in `outages.py` that no recording covers."""
 
 import re
 from typing import Any
@@ -42,40 +42,40 @@ def watching_only(node: str, writes: int) -> FakeSpecCluster:
     return cluster
 
 
-def test_outage_keeps_what_was_wrong_when_the_reason_changes() -> None:
+def test_outage_keeps_original_reason() -> None:
     outage = updated(FakeSpecCluster(writes=0).state, STOPPED, 10, 20, is_refused=True, is_unapplied=True)
     assert outage.is_refused is True
     assert outage.is_unapplied is True
 
 
-def test_probable_outage_stays_probable_when_only_the_observed_members_show_it() -> None:
+def test_partial_view_keeps_outage_probable() -> None:
     assert updated(
         FakeSpecCluster(writes=0).state, WriteVerdict("blocked_here"), 10, 20, certainty=Certainty.PROBABLE
     ).is_probable
 
 
-def test_proof_holds_for_the_time_before_only_if_nobody_can_have_written() -> None:
+def test_confirmation_backdated_only_without_writes() -> None:
     clusters = FakeSpecCluster(writes=0), FakeSpecCluster(), watching_only("node2", writes=0)
     outages = (updated(cluster.state, STOPPED, 5, 28, certainty=Certainty.LOCAL) for cluster in clusters)
     assert [outage.is_proved for outage in outages] == [True, False, False]
 
 
 @pytest.mark.parametrize(("is_refused", "ended_ns"), [(False, at(25)), (True, None)])
-def test_unseen_writes_end_an_outage_unless_they_can_be_deletions(is_refused: bool, ended_ns: int | None) -> None:
+def test_unseen_writes_end_outage_unless_deletions(is_refused: bool, ended_ns: int | None) -> None:
     state = FakeSpecCluster(writes=0).state
     state = replace(state, blind_spans=(NoDataSpan(at(10), at(25)),), writes=replace(state.writes, since_ns=at(25)))
     assert updated(state, WriteVerdict(), 5, 10, is_refused=is_refused).ended_ns == ended_ns
 
 
 @pytest.mark.parametrize(("follows_s", "has_ended"), [(20, False), (40, True)])
-def test_member_that_follows_for_long_shows_that_an_election_is_over(follows_s: int, has_ended: bool) -> None:
+def test_long_time_follower_ends_election(follows_s: int, has_ended: bool) -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.elect("node2", 2)
     cluster.run(follows_s)
     assert bool(updated(cluster.state, WriteVerdict(), 20, 28, is_leaderless=True).ended_ns) is has_ended
 
 
-def test_last_write_of_a_new_term_does_not_end_the_outage_that_followed_it() -> None:
+def test_new_term_write_does_not_end_later_outage() -> None:
     cluster = FakeSpecCluster()
     cluster.elect("node2", 2)
     cluster.write(1, 0, 0)
@@ -83,7 +83,7 @@ def test_last_write_of_a_new_term_does_not_end_the_outage_that_followed_it() -> 
 
 
 @pytest.mark.parametrize(("watched_s", "is_begin_seen"), [(3, False), (12, True)])
-def test_outage_can_be_older_than_a_monitor_that_has_just_connected(watched_s: int, is_begin_seen: bool) -> None:
+def test_outage_can_predate_connection(watched_s: int, is_begin_seen: bool) -> None:
     cluster = FakeEtcdCluster(calm_s=0)
     cluster.load.per_second = 0
     cluster.run(watched_s)
@@ -110,7 +110,7 @@ def test_pause_that_one_follower_saw_before_an_election(
     assert [outage.is_harmful for outage in cluster.state.outages] == [is_certain]
 
 
-def test_restarts_prove_an_outage_although_the_monitor_is_blind_before_their_uptimes_arrive() -> None:
+def test_restarts_confirm_outage_despite_data_gap() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
     cluster.run(30)
@@ -123,7 +123,7 @@ def test_restarts_prove_an_outage_although_the_monitor_is_blind_before_their_upt
     assert_is_proved(cluster.state.outages[0], 30, 59)
 
 
-def test_added_members_were_not_down_before_their_processes_began() -> None:
+def test_added_members_not_down_before_first_start() -> None:
     cluster = FakeSpecCluster(writes=0)
     for node in THREE:
         cluster.report_uptime(node, 5)
@@ -139,7 +139,7 @@ def without_quorum(writes: int) -> FakeSpecCluster:
 
 
 @pytest.mark.parametrize("delay_ns", [0, 1])
-def test_outage_of_a_busy_cluster_lasts_until_its_next_write_whatever_its_exact_start(delay_ns: int) -> None:
+def test_busy_cluster_outage_ends_at_next_write(delay_ns: int) -> None:
     state = without_quorum(writes=50).state
     (outage,) = state.outages
     outage = replace(outage, began_ns=TimeBounds(outage.began_ns.earliest, outage.began_ns.latest + delay_ns))
@@ -154,7 +154,7 @@ def test_outage_of_a_busy_cluster_lasts_until_its_next_write_whatever_its_exact_
 
 
 @pytest.mark.parametrize(("writes", "was_busy"), [(0, False), (50, True)])
-def test_checkpoint_of_an_earlier_version_shows_whether_the_cluster_was_busy(writes: int, was_busy: bool) -> None:
+def test_old_checkpoint_preserves_busy_state(writes: int, was_busy: bool) -> None:
     text = decompress(store(without_quorum(writes).state), MAX_STATE_BYTES)
     earlier_text = re.sub(rb',"was_busy_before":\w+', b"", text)
 

@@ -1,4 +1,4 @@
-"""When an outage began and how long it lasted, and what uptimes prove afterwards.
+"""Tests for outage start times and durations, and for outages inferred from uptimes.
 
 Times are seconds of the run. `FakeSpecCluster` has run for 30 s, with a status every 5 s.
 """
@@ -13,7 +13,7 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.reducer_driver import NS, THREE
 
 
-def test_probable_outage_of_an_idle_cluster_begins_when_the_quorum_falls_silent() -> None:
+def test_idle_outage_starts_when_quorum_goes_silent() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(["node2"])
     cluster.run(20)
@@ -29,7 +29,7 @@ def test_probable_outage_of_an_idle_cluster_begins_when_the_quorum_falls_silent(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("down", [THREE[1:], THREE])
-def test_each_restart_of_a_majority_proves_an_outage_of_its_own(down: tuple[str, ...]) -> None:
+def test_each_majority_restart_is_separate_outage(down: tuple[str, ...]) -> None:
     cluster = running_for_a_day(writes=0)
     for _restart in range(2):
         cluster.fail(down)
@@ -43,7 +43,7 @@ def test_each_restart_of_a_majority_proves_an_outage_of_its_own(down: tuple[str,
     assert [outage for incident in incidents.values() for outage in incident.outages] == [first, second]
 
 
-def test_restarts_prove_an_outage_although_their_uptimes_arrive_after_the_next_commits() -> None:
+def test_uptimes_after_next_commits_confirm_outage() -> None:
     cluster = running_for_a_day()
     cluster.writes = 50
     cluster.run(30)
@@ -63,7 +63,7 @@ def test_restarts_prove_an_outage_although_their_uptimes_arrive_after_the_next_c
 
 @pytest.mark.slow
 @pytest.mark.parametrize("uptime_after_s", range(5))
-def test_restarts_while_the_monitor_was_cut_off_prove_no_outage(uptime_after_s: int) -> None:
+def test_restarts_while_disconnected_confirm_no_outage(uptime_after_s: int) -> None:
     """The nodes had run for a while when the monitor saw them again, so their start did not end the silence."""
     cluster = running_for_a_day(writes=0)
     cluster.run(uptime_after_s)
@@ -78,7 +78,7 @@ def test_restarts_while_the_monitor_was_cut_off_prove_no_outage(uptime_after_s: 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", [THREE[:1], THREE, FIVE])
-def test_cluster_that_refused_connections_had_an_outage_although_the_monitor_retried_late(
+def test_refused_connections_are_outage_despite_late_retry(
     nodes: tuple[str, ...],
 ) -> None:
     cluster = running_for_a_day(nodes, writes=0)
@@ -90,7 +90,7 @@ def test_cluster_that_refused_connections_had_an_outage_although_the_monitor_ret
     assert_is_proved(outage, 30, 125)
 
 
-def test_restarts_one_after_another_prove_no_outage() -> None:
+def test_rolling_restart_confirms_no_outage() -> None:
     cluster = running_for_a_day(writes=0)
     for node in THREE[1:]:
         cluster.fail([node])
@@ -100,7 +100,7 @@ def test_restarts_one_after_another_prove_no_outage() -> None:
     assert not cluster.state.outages
 
 
-def test_restarts_of_a_minority_prove_no_outage() -> None:
+def test_minority_restart_confirms_no_outage() -> None:
     cluster = running_for_a_day(FIVE, writes=0)
     cluster.fail(FIVE[3:])
     cluster.run(20)
@@ -109,7 +109,7 @@ def test_restarts_of_a_minority_prove_no_outage() -> None:
     assert not cluster.state.outages
 
 
-def test_restart_of_a_voter_together_with_a_learner_proves_no_outage() -> None:
+def test_voter_and_learner_restart_confirms_no_outage() -> None:
     cluster = FakeEtcdCluster(4, calm_s=0)
     cluster.load.per_second = 0
     cluster.change("d", is_learner=True)
@@ -124,7 +124,7 @@ def test_restart_of_a_voter_together_with_a_learner_proves_no_outage() -> None:
     assert not cluster.state.outages
 
 
-def test_proved_outage_includes_the_time_without_a_leader_after_the_restarts() -> None:
+def test_confirmed_outage_includes_leaderless_time() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     cluster.change("a", leader="")
@@ -143,7 +143,7 @@ def test_proved_outage_includes_the_time_without_a_leader_after_the_restarts() -
     assert 28 * NS <= outage.shortest_ns <= 31 * NS
 
 
-def test_restarts_long_before_the_monitor_gets_its_network_back_prove_no_outage() -> None:
+def test_restarts_long_before_reconnect_confirm_no_outage() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.run(2)
     cluster.report("node1")
@@ -154,7 +154,7 @@ def test_restarts_long_before_the_monitor_gets_its_network_back_prove_no_outage(
     assert not cluster.state.outages
 
 
-def test_outage_stays_probable_if_restarts_explain_only_its_beginning() -> None:
+def test_partly_explained_outage_stays_probable() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
     cluster.run(60)
@@ -165,7 +165,7 @@ def test_outage_stays_probable_if_restarts_explain_only_its_beginning() -> None:
     assert outage.shortest_ns >= 50 * NS
 
 
-def test_time_in_which_only_the_gateways_may_have_been_down_is_not_proved() -> None:
+def test_possible_gateway_downtime_is_unconfirmed() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
     cluster.run(40)
@@ -175,7 +175,7 @@ def test_time_in_which_only_the_gateways_may_have_been_down_is_not_proved() -> N
     assert_is_proved(outage, 30, 58)
 
 
-def test_restarts_while_the_monitor_sleeps_prove_only_the_outage_that_it_saw() -> None:
+def test_restarts_in_suspend_confirm_only_observed_outage() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
     cluster.run(30)
@@ -187,7 +187,7 @@ def test_restarts_while_the_monitor_sleeps_prove_only_the_outage_that_it_saw() -
     assert_is_proved(outage, 30, 60)
 
 
-def test_restarts_while_the_monitor_sleeps_do_not_prove_an_earlier_outage() -> None:
+def test_restarts_in_suspend_confirm_no_earlier_outage() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
     cluster.run(20)
@@ -201,7 +201,7 @@ def test_restarts_while_the_monitor_sleeps_do_not_prove_an_earlier_outage() -> N
 
 
 @pytest.mark.parametrize("is_uptime_late", [False, True])
-def test_restart_of_all_members_and_the_failing_election_after_it_are_one_outage(*, is_uptime_late: bool) -> None:
+def test_full_restart_and_failed_election_are_one_outage(*, is_uptime_late: bool) -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE)
     cluster.run(30)
@@ -221,7 +221,7 @@ def test_restart_of_all_members_and_the_failing_election_after_it_are_one_outage
     assert [incident.outages for incident in cluster.state.open_incidents] == [(outage,)]
 
 
-def test_outage_that_late_uptimes_prove_is_listed_before_a_later_election() -> None:
+def test_late_confirmed_outage_sorts_before_election() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE)
     cluster.run(30)
@@ -238,7 +238,7 @@ def test_outage_that_late_uptimes_prove_is_listed_before_a_later_election() -> N
     assert later == election
 
 
-def test_late_uptimes_prove_an_outage_of_an_incident_that_has_a_later_one() -> None:
+def test_late_uptimes_add_earlier_outage_to_incident() -> None:
     cluster = running_for_a_day(writes=0)
     cluster.fail(THREE[1:])
     cluster.run(20)
@@ -254,7 +254,7 @@ def test_late_uptimes_prove_an_outage_of_an_incident_that_has_a_later_one() -> N
     assert_is_proved(restart, 30, 49)
 
 
-def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> None:
+def test_idle_election_starts_before_followers_notice() -> None:
     cluster = FakeSpecCluster(FIVE, writes=0)
     cluster.elect("node2", 2)
     cluster.run(10)
@@ -265,7 +265,7 @@ def test_election_in_an_idle_cluster_began_before_the_followers_noticed_it() -> 
     assert outage.shortest_ns == 0
 
 
-def test_pushed_roles_do_not_show_that_writes_ended_with_the_last_status() -> None:
+def test_pushed_roles_do_not_date_outage_to_last_status() -> None:
     cluster = FakeSpecCluster()
     cluster.run(4)
     for node in THREE:

@@ -1,4 +1,4 @@
-"""Servers that send only the guide's messages, and so say nothing about their peers."""
+"""Health tests for servers that send only the documented messages, without peer health reports."""
 
 import json
 from collections.abc import Callable
@@ -29,24 +29,24 @@ from tests.support.spec_messages import GATEWAY, Guide
     ("cause", "diagnosis"),
     [(Cause.REFUSED, Diagnosis.NONE), (Cause.TIMEOUT, Diagnosis.NONE), (Cause.SERVER_ERROR, Diagnosis.BAD_GATEWAY)],
 )
-def test_gateway_that_fails_alone_is_a_warning_and_never_stopped(node: str, cause: Cause, diagnosis: Diagnosis) -> None:
+def test_single_gateway_failure_is_warning(node: str, cause: Cause, diagnosis: Diagnosis) -> None:
     cluster = FakeSpecCluster()
     cluster.fail([node], cause, diagnosis)
-    seen = cluster.run(40)
-    assert not any("stopped" in health.text or health.level is Health.CRITICAL for health in seen)
-    assert {(health.headline, health.writes, health.leader, health.tolerance) for health in seen[12:]} == {
+    health_history = cluster.run(40)
+    assert not any("stopped" in health.text or health.level is Health.CRITICAL for health in health_history)
+    assert {(health.headline, health.writes, health.leader, health.tolerance) for health in health_history[12:]} == {
         (f"{node} is not responding", Writes.WORKING, "node1", None)
     }
     assert [level for _at, level in cluster.alerts()] == ["warning"]
 
 
-def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -> None:
+def test_gateway_majority_loss_not_critical_with_commits() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(THREE[1:])
-    seen = cluster.run(40)
-    assert not any(health.level is Health.CRITICAL for health in seen)
-    assert seen[-1].headline == "node2 and node3 are not responding"
-    assert seen[-1].writes == Writes.WORKING
+    health_history = cluster.run(40)
+    assert not any(health.level is Health.CRITICAL for health in health_history)
+    assert health_history[-1].headline == "node2 and node3 are not responding"
+    assert health_history[-1].writes == Writes.WORKING
     cluster.writes = 0
     assert cluster.run(10)[-1].level is Health.CRITICAL
 
@@ -55,7 +55,7 @@ def test_majority_of_gateways_that_fails_is_not_critical_while_commits_go_on() -
 @pytest.mark.parametrize(
     "cause", [Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED, Cause.NOT_ADMIN, Cause.TLS, Cause.UNKNOWN_HOST, Cause.SLEPT]
 )
-def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -> None:
+def test_login_tls_or_dns_failure_blames_no_member(cause: Cause) -> None:
     cluster = FakeSpecCluster()
     cluster.fail(THREE[:2], cause)
     assert {health.level for health in cluster.run(40)} == {Health.UNKNOWN}
@@ -63,7 +63,7 @@ def test_failure_of_the_login_tls_or_dns_is_no_fault_of_a_member(cause: Cause) -
     assert not cluster.state.open_incidents
 
 
-def test_silent_member_is_not_back_because_the_monitor_naps_or_loses_its_network() -> None:
+def test_monitor_downtime_does_not_recover_silent_member() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(["node2"], Cause.TIMEOUT)
     cluster.run(16)
@@ -122,25 +122,23 @@ def test_silent_majority_is_critical_until_a_commit_is_seen() -> None:
 @pytest.mark.parametrize(
     ("silent", "headline"), [(FIVE[3:], "3 of 5 nodes take no part"), (FIVE[2:], "3 of 5 nodes are not responding")]
 )
-def test_headline_counts_a_member_without_a_leader_if_the_quorum_depends_on_it(
-    silent: tuple[str, ...], headline: str
-) -> None:
+def test_headline_counts_leaderless_member_for_quorum(silent: tuple[str, ...], headline: str) -> None:
     cluster = FakeSpecCluster(FIVE, writes=0)
     cluster.fail(silent)
     cluster.own["node2"] = {"leader": ""}
     assert cluster.run(30)[-1].headline == headline
 
 
-def test_election_shows_for_a_moment_that_a_silent_majority_still_votes() -> None:
+def test_election_briefly_confirms_silent_majority() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node1", "node3"])
     cluster.run(20)
     cluster.elect("node2", 2)
-    seen = cluster.run(15)
-    assert ["probably stopped" in seen[second].writes_text for second in (3, 14)] == [False, True]
+    health_history = cluster.run(15)
+    assert ["probably stopped" in health_history[second].writes_text for second in (3, 14)] == [False, True]
 
 
-def test_usual_pause_is_no_good_news_while_a_majority_is_silent() -> None:
+def test_normal_pause_does_not_clear_silent_majority() -> None:
     cluster = FakeSpecCluster(FIVE)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
     cluster.write(1, 0, 0, 0, 1)
@@ -155,7 +153,7 @@ def test_critical_alert_about_an_idle_cluster_waits_15_s() -> None:
     assert cluster.alerts() == [(39, "warning"), (45, "critical")]
 
 
-def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
+def test_gradual_quorum_loss_is_critical_with_few_writes() -> None:
     cluster = FakeSpecCluster(writes=2)
     cluster.fail(["node3"])
     cluster.run(60)
@@ -164,7 +162,7 @@ def test_quorum_that_is_lost_in_two_steps_is_critical_with_few_writes() -> None:
     assert {health.level for health in cluster.run(90)[20:]} == {Health.CRITICAL}
 
 
-def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
+def test_outage_after_idle_not_dated_to_last_write() -> None:
     cluster = FakeSpecCluster()
     cluster.writes = 0
     cluster.run(100)
@@ -178,9 +176,7 @@ def test_outage_after_a_quiet_time_does_not_begin_at_the_last_write() -> None:
 @pytest.mark.parametrize(
     ("writes", "cause", "uptimes_s"), [(0, Cause.LOGIN_EXPIRED, (120, 90)), (50, Cause.REFUSED, (1, 1))]
 )
-def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
-    writes: int, cause: Cause, uptimes_s: tuple[int, int]
-) -> None:
+def test_restarts_with_login_errors_or_commits_no_outage(writes: int, cause: Cause, uptimes_s: tuple[int, int]) -> None:
     cluster = FakeSpecCluster(writes=writes)
     for node in THREE:
         cluster.report_uptime(node, 86_400)
@@ -193,7 +189,7 @@ def test_restarts_prove_no_outage_if_logins_failed_or_commits_went_on(
     assert not cluster.state.outages
 
 
-def test_majority_with_an_unknown_role_is_healthy_only_while_it_commits() -> None:
+def test_unknown_role_majority_healthy_only_with_commits() -> None:
     cluster = FakeSpecCluster()
     cluster.own |= {node: {"state": "Shutdown"} for node in THREE[1:]}
     assert cluster.run(20)[-1].level is Health.HEALTHY
@@ -210,7 +206,7 @@ def test_dead_and_live_members_with_an_unknown_role_count_alike(dead: tuple[str,
     assert cluster.run(40)[-1].level is level
 
 
-def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> None:
+def test_members_down_at_startup_are_unresponsive() -> None:
     driver = ReducerDriver("node1:8080")
     for name in ("node2:8080", "node3:8080"):
         driver.phase(name, Phase.BACKOFF, Cause.REFUSED, 1)
@@ -221,7 +217,7 @@ def test_members_that_were_down_before_the_monitor_started_do_not_respond() -> N
     assert driver.state.health.leader is None
 
 
-def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -> None:
+def test_unreported_quorum_lost_with_last_address() -> None:
     driver = ReducerDriver("node1:8080")
     for name in ("node2:8080", "node3:8080"):
         failed_ns = driver.now_ns
@@ -233,7 +229,7 @@ def test_quorum_of_members_that_never_reported_is_lost_with_the_last_address() -
     assert driver.state.health.members["node3"].since_ns == failed_ns
 
 
-def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> None:
+def test_later_peer_status_reveals_hung_member() -> None:
     cluster = FakeSpecCluster()
     cluster.silent.add("node2")
     assert not cluster.run(3)[-1].members["node2"].is_lost
@@ -243,7 +239,7 @@ def test_one_later_status_of_any_other_member_shows_that_a_member_hangs() -> Non
     assert (member.reason and member.reason.evidence) is None
 
 
-def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> None:
+def test_one_dead_address_does_not_blame_two_members() -> None:
     driver = ReducerDriver("node1:8080")
     driver.phase("other:8080", Phase.BACKOFF, Cause.REFUSED, 1)
     for _status in range(4):
@@ -252,7 +248,7 @@ def test_one_dead_address_is_not_blamed_on_two_members_that_never_reported() -> 
     assert not any(member.is_lost for member in driver.state.health.members.values())
 
 
-def test_gateway_that_does_not_answer_is_retried_once_per_status_period_while_others_report() -> None:
+def test_unresponsive_gateway_retried_every_period() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(["node2"])
     cluster.fail(["node3"], Cause.BAD_CREDENTIALS)  # more attempts could lock the account
@@ -265,7 +261,7 @@ def test_gateway_that_does_not_answer_is_retried_once_per_status_period_while_ot
     assert due_for_retry(cluster.state) == []
 
 
-def test_silence_is_left_to_the_peers_once_a_server_has_reported_on_them() -> None:
+def test_peer_reports_disable_silence_detection() -> None:
     driver = ReducerDriver(*THREE)
     driver.beat_with_contacts()
     for _status in range(4):
@@ -274,7 +270,7 @@ def test_silence_is_left_to_the_peers_once_a_server_has_reported_on_them() -> No
     assert driver.state.health.members["node2"].reachability is Reachability.UNKNOWN
 
 
-def test_writes_work_ends_with_the_first_status_of_a_busy_cluster_that_shows_no_commit() -> None:
+def test_status_without_commit_ends_writes_work() -> None:
     cluster = FakeSpecCluster()
     cluster.writes = 0
     assert {(health.level, health.writes) for health in cluster.run(20)} == {(Health.HEALTHY, Writes.IDLE)}
@@ -296,7 +292,7 @@ def test_writes_work_during_a_pause_only_if_it_is_usual(counts: tuple[int, ...],
     assert cluster.run(quiet_s - 5)[-1].writes is writes
 
 
-def test_outage_is_no_usual_pause_of_the_clients() -> None:
+def test_outage_not_counted_as_client_pause() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(THREE[1:])
     cluster.write(0, 0, 0, 0)
@@ -306,7 +302,7 @@ def test_outage_is_no_usual_pause_of_the_clients() -> None:
     assert cluster.write(50, 0)[-1].writes is Writes.IDLE
 
 
-def test_status_of_a_member_that_is_behind_shows_no_pause_of_the_cluster() -> None:
+def test_lagging_member_does_not_imply_write_pause() -> None:
     cluster = FakeSpecCluster()
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.run(20)
@@ -315,7 +311,7 @@ def test_status_of_a_member_that_is_behind_shows_no_pause_of_the_cluster() -> No
     assert cluster.state.health.writes is Writes.WORKING
 
 
-def test_idle_time_counts_from_the_last_write_or_else_from_the_start() -> None:
+def test_idle_time_counts_from_last_write_or_start() -> None:
     cluster = FakeSpecCluster(writes=0)
     assert cluster.state.health.writes_text == "No writes for 30\N{NO-BREAK SPACE}s."
     assert cluster.write(1, 0, 0, 0)[-1].writes_text == "No writes for 20\N{NO-BREAK SPACE}s."
@@ -326,7 +322,7 @@ def test_idle_time_is_not_claimed_without_a_commit_index() -> None:
     assert "No writes for" not in cluster.state.health.writes_text
 
 
-def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None:
+def test_indirect_leader_uncertain_when_commits_stop() -> None:
     driver = ReducerDriver("node2")
     for commit in (100, 150, 200, 250, 300, 300):
         assert driver.state.health.leader == ("node1" if commit > 100 else None)
@@ -338,7 +334,7 @@ def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("own", "headline"),
+    ("overrides", "headline"),
     [
         ({"leader": ""}, "node2 is partitioned"),
         ({"leader": None}, "node2 is partitioned"),
@@ -346,42 +342,42 @@ def test_leader_that_only_a_follower_names_is_doubted_when_commits_end() -> None
         ({"state": "Shutdown", "leader": ""}, "node2 takes no part (state “Shutdown”)"),
     ],
 )
-def test_follower_that_does_not_follow_takes_no_part_until_it_does(own: dict[str, Any], headline: str) -> None:
+def test_follower_participates_only_while_following(overrides: dict[str, Any], headline: str) -> None:
     cluster = FakeSpecCluster()
-    cluster.own["node2"] = own
+    cluster.own["node2"] = overrides
     assert {health.headline for health in cluster.run(90)[12:]} == {headline}
     cluster.own["node2"] = {}
     assert cluster.run(5)[-1].level is Health.HEALTHY
 
 
 @pytest.mark.parametrize(
-    ("own", "why"), [({"leader": ""}, "node2 has no leader"), ({"leader": "node3"}, "node2 is still cut off")]
+    ("overrides", "why"), [({"leader": ""}, "node2 has no leader"), ({"leader": "node3"}, "node2 is still cut off")]
 )
-def test_partition_lasts_until_the_member_names_the_leader(own: dict[str, Any], why: str) -> None:
+def test_partition_lasts_until_the_member_names_the_leader(overrides: dict[str, Any], why: str) -> None:
     cluster = FakeSpecCluster()
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.run(20)
-    cluster.own["node2"] = own
+    cluster.own["node2"] = overrides
     assert {health.members["node2"].reachability for health in cluster.run(20)} == {Reachability.PARTITIONED}
     assert any(why in reason.text for reason in cluster.state.health.reasons)
 
 
-@pytest.mark.parametrize("own", [{"leader": ""}, {"commit_index": 400}])
-def test_one_status_without_the_leader_or_its_last_commits_is_no_partition(own: dict[str, Any]) -> None:
+@pytest.mark.parametrize("overrides", [{"leader": ""}, {"commit_index": 400}])
+def test_single_lagging_status_is_not_partition(overrides: dict[str, Any]) -> None:
     cluster = FakeSpecCluster()
-    cluster.own["node2"] = own
-    seen = cluster.run(5)
+    cluster.own["node2"] = overrides
+    health_history = cluster.run(5)
     cluster.own["node2"] = {}
-    assert not any(health.members["node2"].is_lost for health in seen + cluster.run(5))
+    assert not any(health.members["node2"].is_lost for health in health_history + cluster.run(5))
 
 
-def test_leader_whose_login_has_expired_is_believed_in_an_idle_cluster() -> None:
+def test_idle_leader_trusted_after_login_expires() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node1"], Cause.LOGIN_EXPIRED)
     assert {health.leader for health in cluster.run(20)} == {"node1"}
 
 
-def test_silent_leader_is_believed_only_while_commits_continue() -> None:
+def test_silent_leader_trusted_only_with_commits() -> None:
     cluster = FakeSpecCluster()
     cluster.fail(["node1"])
     health = cluster.run(20)[-1]
@@ -394,14 +390,14 @@ def test_silent_leader_is_believed_only_while_commits_continue() -> None:
 
 
 @pytest.mark.parametrize(("before", "pause"), [((1, 0, 0, 1), (0, 0)), ((2, 2, 2, 2), (0,))])
-def test_silent_leader_is_believed_between_rare_writes(before: tuple[int, ...], pause: tuple[int, ...]) -> None:
+def test_silent_leader_trusted_between_rare_writes(before: tuple[int, ...], pause: tuple[int, ...]) -> None:
     cluster = FakeSpecCluster()
     cluster.fail(["node1"])
     cluster.write(*before)
     assert {health.leader for health in cluster.write(*pause, 1)} == {"node1"}
 
 
-def test_leader_that_has_stepped_down_is_not_named_again_when_its_login_expires() -> None:
+def test_login_expiry_does_not_restore_former_leader() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.own["node1"] = {"state": "Follower", "leader": ""}
     cluster.run(1)
@@ -417,17 +413,17 @@ def test_follower_that_reports_no_term_can_name_the_leader() -> None:
     assert driver.state.health.term is None
 
 
-def test_silent_member_that_wins_an_election_is_believed_until_a_commit_is_due() -> None:
+def test_silent_winner_trusted_until_commit_is_due() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.fail(["node2"])
     cluster.run(20)
     cluster.elect("node2", 2)
-    seen = cluster.run(20)
-    assert seen[2].leader == "node2"
-    assert seen[-1].leader is None
+    health_history = cluster.run(20)
+    assert health_history[2].leader == "node2"
+    assert health_history[-1].leader is None
 
 
-def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early() -> None:
+def test_early_second_leaderless_status_is_partition() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.own["node2"] = {"leader": ""}
     cluster.run(4)
@@ -435,14 +431,14 @@ def test_second_status_without_a_leader_shows_a_partition_even_if_it_comes_early
     assert cluster.run(1)[-1].headline == "node2 is partitioned"
 
 
-def test_follower_that_learns_each_commit_with_the_next_entry_takes_part() -> None:
+def test_follower_one_commit_behind_participates() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.own["node2"] = {"commit_index": cluster.commit}
     cluster.commit += 1
     assert {health.level for health in cluster.run(30)} == {Health.HEALTHY}
 
 
-def test_latency_is_that_of_the_leader_and_not_of_a_deposed_one() -> None:
+def test_latency_ignores_deposed_leader() -> None:
     cluster = FakeSpecCluster()
     cluster.own = {node: {"term": 2, "leader": "node3"} for node in THREE[1:]} | {"node1": {"commit_index": 400}}
     cluster.own["node3"]["state"] = "Leader"
@@ -452,8 +448,10 @@ def test_latency_is_that_of_the_leader_and_not_of_a_deposed_one() -> None:
             stats = {"count": count, "avg_value_ms": ms, "min_value_ms": ms, "max_value_ms": ms}
             cluster.frame(address_of(node), "latency", {"aggregated": {"append_entries": stats}})
         cluster.run(1)
-    (drawn,) = (series for key, series in cluster.series.items() if (key.kind, key.stat) == ("rpc_range", "avg"))
-    assert set(drawn.values) == {3.0}
+    (latency_series,) = (
+        series for key, series in cluster.series.items() if (key.kind, key.stat) == ("rpc_range", "avg")
+    )
+    assert set(latency_series.values) == {3.0}
 
 
 def _numeric_ids(data: dict[str, Any]) -> None:
@@ -469,7 +467,7 @@ def _followers_name_nobody(name: str | None) -> Callable[[dict[str, Any]], None]
 @pytest.mark.parametrize(
     "spell", [*SPELLINGS.values(), _numeric_ids, _followers_name_nobody(None), _followers_name_nobody("")]
 )
-def test_calm_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any]], None], writes: int) -> None:
+def test_stable_cluster_is_healthy_in_each_spelling(spell: Callable[[dict[str, Any]], None], writes: int) -> None:
     cluster = FakeSpecCluster(spell=spell, writes=writes)
     assert {(health.level, health.tolerance) for health in cluster.run(20)} == {(Health.HEALTHY, 1)}
     assert not cluster.state.not_understood_text
@@ -486,7 +484,7 @@ def test_failed_election_is_an_outage_in_each_spelling(spelling: str) -> None:
     assert {health.writes for health in cluster.run(25)[8:]} == {Writes.STOPPED}
 
 
-def test_unknown_role_is_shown_as_written_and_supports_no_promise() -> None:
+def test_unknown_role_shown_verbatim_without_guarantee() -> None:
     cluster = FakeSpecCluster(FIVE)
     cluster.own |= {node: {"state": "Nonvoter"} for node in FIVE[3:]}
     health = cluster.run(15)[-1]
@@ -509,7 +507,7 @@ def test_two_processes_with_one_id_are_found_by_their_uptimes() -> None:
     assert cluster.run(2)[-1].headline == "Two processes claim the id node2"
 
 
-def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_first() -> None:
+def test_role_race_between_gateways_is_not_duplicate_id() -> None:
     cluster = FakeSpecCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(6)
@@ -519,7 +517,7 @@ def test_two_gateways_of_one_node_are_no_duplicate_if_one_reports_a_new_role_fir
 
 
 @pytest.mark.parametrize("third", ["node3", "node2"])
-def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> None:
+def test_node_listing_itself_twice_is_duplicate_id(third: str) -> None:
     cluster = FakeSpecCluster()
     cluster.own["node3"] = {"node_id": third}
     cluster.own["node2"] = {"peers": [*THREE, "node2"]}
@@ -527,7 +525,7 @@ def test_node_that_lists_its_own_id_twice_shares_it_with_another(third: str) -> 
 
 
 @pytest.mark.parametrize("uptimes_s", [(7_200, 7_195), (7_200, 1)], ids=["rounded", "just restarted"])
-def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ(uptimes_s: tuple[int, int]) -> None:
+def test_gateway_uptime_mismatch_is_not_duplicate_id(uptimes_s: tuple[int, int]) -> None:
     cluster = FakeSpecCluster()
     cluster.own["node3"] = {"node_id": "node2", "peers": list(THREE)}
     cluster.run(5)
@@ -536,7 +534,7 @@ def test_two_gateways_of_one_node_are_no_duplicate_although_their_uptimes_differ
     assert not any("claim the id" in health.text for health in cluster.run(5))
 
 
-def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() -> None:
+def test_queued_messages_are_not_clock_skew_or_fault() -> None:
     cluster = FakeSpecCluster()
     name = address_of("node2")
     pings_ns = []
@@ -545,8 +543,8 @@ def test_messages_that_queue_up_are_late_and_neither_clock_skew_nor_a_fault() ->
         pings_ns.append(cluster.now_ns)
         cluster.text(name, PING_FRAME, Kind.SENT)
         if delay_s in (0, 15, 20):
-            sent = format_timestamp(pings_ns.pop(0))
-            cluster.frame(name, "pong", None, timestamp=sent)
+            timestamp = format_timestamp(pings_ns.pop(0))
+            cluster.frame(name, "pong", None, timestamp=timestamp)
         else:
             cluster.frame(name, "custom_metrics", {})
         cluster.run(5)
@@ -571,15 +569,15 @@ def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
 
 
 @pytest.mark.parametrize("commits", [1, 50])
-def test_leader_that_commits_but_does_not_apply_keeps_its_verdict_between_statuses(commits: int) -> None:
-    guide = Guide()
+def test_stalled_apply_persists_between_statuses(commits: int) -> None:
+    driver = Guide()
     headlines = []
-    guide.run(30)
-    index = guide.data["commit_index"]
+    driver.run(30)
+    index = driver.data["commit_index"]
     for period in range(1, 9):
-        guide.frame(GATEWAY, "status", guide.data | {"commit_index": index + commits * period, "last_applied": index})
+        driver.frame(GATEWAY, "status", driver.data | {"commit_index": index + commits * period, "last_applied": index})
         for _second in range(5):
-            guide.wait(1)
-            headlines.append(guide.state.health.headline)
+            driver.wait(1)
+            headlines.append(driver.state.health.headline)
     assert set(headlines[15:]) == {"node1 is not applying entries"}
-    assert guide.state.outages == ()
+    assert driver.state.outages == ()

@@ -1,4 +1,4 @@
-"""Whether a member takes part, according to its peers."""
+"""Tests for member reachability based on peer reports."""
 
 import pytest
 
@@ -9,7 +9,7 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDriver, latency, peer, types
 
 
-def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> None:
+def test_running_node_lost_by_leader_is_partitioned() -> None:
     health = report(watched(*THREE), lost=("node3",))
     assert health.text == "node3 is partitioned. Writes work on node1 and node2. One more failure stops them."
     assert health.level == Health.DEGRADED
@@ -27,21 +27,21 @@ def test_node_that_runs_without_responding_to_the_leader_is_partitioned() -> Non
         pytest.param({"node1"}, 12, set(), id="errors after a minute are timeouts"),
     ],
 )
-def test_of_two_nodes_without_contact_the_one_that_a_stopped_node_no_longer_refuses_is_partitioned(
+def test_stopped_peer_errors_identify_partitioned_node(
     failing: set[str], first_step: int, partitioned: set[str]
 ) -> None:
     driver = ReducerDriver("node1", "node2")
     silent = {"last_contact_unix": START_S}
-    found = set[str]()
+    partitioned_nodes = set[str]()
     for step in range(2, 18):
         driver.wait(STATUS_PERIOD_S)
         for node, role, term, other in (("node1", "Leader", 1, "node2"), ("node2", "Candidate", step, "node1")):
             driver.real_status(node, role, term, commit=100, members=THREE)
-            stopped = peer("node3", reachable=False, errors=step if node in failing and step > first_step else 1)
-            driver.frame(node, "latency", latency(peer(other) | silent, stopped | silent))
+            stopped_peer = peer("node3", reachable=False, errors=step if node in failing and step > first_step else 1)
+            driver.frame(node, "latency", latency(peer(other) | silent, stopped_peer | silent))
         members = viewed(driver).health.members.items()
-        found |= {node for node, member in members if member.reachability is Reachability.PARTITIONED}
-    assert found == partitioned
+        partitioned_nodes |= {node for node, member in members if member.reachability is Reachability.PARTITIONED}
+    assert partitioned_nodes == partitioned
 
 
 def test_node_without_any_report_is_unreachable() -> None:
@@ -58,8 +58,10 @@ def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
         driver.wait(STATUS_PERIOD_S)
         now_s = driver.now_ns // NS
         driver.beat(commit=now_s - START_S, members=five, but=silent)
-        seen = {"node2": now_s, "node3": now_s, "node4": since_s, "node5": since_s}
-        driver.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
+        last_contacts = {"node2": now_s, "node3": now_s, "node4": since_s, "node5": since_s}
+        driver.frame(
+            "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
+        )
     health = viewed(driver).health
     for node in ("node4", "node5"):
         expected = Reachability.UNREACHABLE if node in silent else Reachability.PARTITIONED
@@ -76,7 +78,7 @@ def test_stopped_node_is_unreachable_as_its_own_gateway_says() -> None:
     assert driver.state.health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
-def test_restarted_member_leaves_it_known_that_writes_work() -> None:
+def test_writes_still_work_after_member_restart() -> None:
     driver = watched(*THREE)
     report(driver, lost=("node3",), reporting=("node1", "node2"))
     driver.live("node3")
@@ -85,7 +87,7 @@ def test_restarted_member_leaves_it_known_that_writes_work() -> None:
     assert health.detail == "node3 is running, but has not responded to node1 recently. Writes work."
 
 
-def test_late_report_shows_when_the_peer_responded_by_the_clock_of_the_gateway() -> None:
+def test_late_report_dates_contact_by_gateway_clock() -> None:
     driver = watched("node1")
     made_s = START_S + 15
     stamp = {"timestamp": "2027-01-15T08:00:15Z"}
@@ -117,7 +119,7 @@ def test_gateway_without_any_message_does_not_affect_its_node() -> None:
     assert not viewed(driver).health.members["node3"].is_lost
 
 
-def test_node_stopped_before_its_first_status_has_the_name_of_its_connection() -> None:
+def test_node_without_status_uses_connection_name() -> None:
     driver = ReducerDriver("node1", "node3")
     driver.status("node1", "Leader")
     driver.frame("node3", "error", STOPPED)
@@ -133,7 +135,7 @@ def test_only_the_leader_reports_unreachable_peers() -> None:
         assert viewed(driver).health.members["node3"].is_lost is (reporter == "node1")
 
 
-def test_member_takes_part_although_its_gateway_refuses_connections() -> None:
+def test_member_participates_despite_refusing_gateway() -> None:
     driver = watched(*THREE)
     driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
     health = report(driver, reporting=("node1", "node2"))
@@ -143,21 +145,19 @@ def test_member_takes_part_although_its_gateway_refuses_connections() -> None:
     assert "node_unreachable" not in types(driver.events)
 
 
-def test_member_is_reachable_again_only_when_the_leader_hears_it() -> None:
+def test_recovery_requires_leader_contact() -> None:
     driver = watched(*THREE)
     report(driver, lost=("node3",))
     assert [name for name in types(driver.events) if name.startswith("node_")] == ["node_unreachable"]
     report(driver)
-    lost, back = (event for event in driver.events if event.type.startswith("node_"))
-    assert lost.node == "node3"
-    assert back.type == "node_reachable"
-    assert back.node == "node3"
+    loss, recovery = (event for event in driver.events if event.type.startswith("node_"))
+    assert loss.node == "node3"
+    assert recovery.type == "node_reachable"
+    assert recovery.node == "node3"
 
 
 @pytest.mark.parametrize(("do_peers_reach_them", "level"), [(False, Health.CRITICAL), (True, Health.UNKNOWN)])
-def test_refusing_majority_is_critical_unless_it_refuses_only_the_monitor(
-    do_peers_reach_them: bool, level: Health
-) -> None:
+def test_refusing_majority_critical_unless_monitor_only(do_peers_reach_them: bool, level: Health) -> None:
     cluster = FakeEtcdCluster()
     for name in "bc":
         cluster.fail(name)
@@ -171,7 +171,7 @@ def test_refusing_majority_is_critical_unless_it_refuses_only_the_monitor(
 
 
 @pytest.mark.parametrize("cut_s", [5, 6])
-def test_member_whose_partition_heals_is_not_unreachable_in_between(cut_s: int) -> None:
+def test_healing_partition_skips_unreachable_state(cut_s: int) -> None:
     cluster = FakeEtcdCluster()
     # So soon, the count of its links does not show the cut.
     cluster.change("b", sends=False, leader="", syncs=0, commits=False)
@@ -202,9 +202,7 @@ def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("has_status", [True, False])
 @pytest.mark.parametrize("are_stopped", [True, False])
-def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(
-    are_stopped: bool, has_status: bool
-) -> None:
+def test_survivor_confirms_loss_behind_forwarded_ports(are_stopped: bool, has_status: bool) -> None:
     cluster = FakeEtcdCluster()
     for name in "bc":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED, diagnosis=Diagnosis.FORWARDED_PORT)
@@ -220,7 +218,7 @@ def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(
     assert [health.members[name].is_lost for name in "bc"] == [are_stopped, are_stopped]
 
 
-def test_leader_that_reported_its_stop_stays_lost_when_its_gateway_closes() -> None:
+def test_stopped_leader_stays_lost_when_gateway_closes() -> None:
     driver = ReducerDriver(*THREE)
     driver.beat()
     driver.wait(1)
@@ -232,7 +230,7 @@ def test_leader_that_reported_its_stop_stays_lost_when_its_gateway_closes() -> N
     assert "node_reachable" not in types(driver.events)
 
 
-def test_commits_from_before_terms_began_again_do_not_make_the_new_leader_partitioned() -> None:
+def test_commits_before_term_reset_imply_no_partition() -> None:
     driver = ReducerDriver(*THREE)
     for commit in range(100, 104):
         driver.wait(5)
@@ -247,7 +245,7 @@ def test_commits_from_before_terms_began_again_do_not_make_the_new_leader_partit
         assert not driver.state.health.members["node1"].is_lost
 
 
-def test_follower_whose_gateway_falls_silent_at_an_election_is_no_replaced_leader() -> None:
+def test_silent_follower_is_not_replaced_leader() -> None:
     driver = ReducerDriver(*THREE)
     driver.beat_with_contacts()
     for _status in range(3):

@@ -1,4 +1,4 @@
-"""Each case is needed by a real recording, or else by a test here. So are the conditions that no recording needs."""
+"""Check that a recording or a unit test covers every reachability case and condition."""
 
 from typing import Final
 
@@ -61,7 +61,7 @@ def test_each_case_has_a_recording_or_a_test() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "run"), NEEDED_BY.items())
-def test_text_of_its_recording_changes_without_a_case(name: str, run: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_removing_case_changes_replay(name: str, run: str, monkeypatch: pytest.MonkeyPatch) -> None:
     if (path := recording.RECORDINGS / f"{run}{replay.SUFFIX}").exists():
         observations = recording.read_recording(path).observations
     else:
@@ -71,28 +71,30 @@ def test_text_of_its_recording_changes_without_a_case(name: str, run: str, monke
     assert replay.replay_with_history(observations, 0)[1] != history
 
 
-def judged(state: ClusterState, node: str, leadership: Leadership | None = None) -> MemberHealth:
+def evaluate_member(state: ClusterState, node: str, leadership: Leadership | None = None) -> MemberHealth:
     """Return what the present reports show about a member, whatever was said before."""
     evidence = Evidence(replace(state, health=replace(state.health, members={})))
     return assess_members(evidence, leadership or find_leadership(evidence))[node]
 
 
-def said(member: MemberHealth) -> tuple[str, str]:
+def reachability_and_reason(member: MemberHealth) -> tuple[str, str]:
     assert member.reason is not None
     return member.reachability.value, member.reason.text
 
 
 @pytest.mark.parametrize(("nodes", "reachability"), [(THREE, "partitioned"), (THREE[:2], "unknown")])
-def test_leader_without_responses_is_only_blamed_if_several_follow(nodes: tuple[str, ...], reachability: str) -> None:
-    leader = judged(FakeSpecCluster(nodes).state, "node1", Leadership(True, "node1", 1, gets_no_responses=True))
-    assert said(leader) == (reachability, "node1 is leader, but gets no responses.")
+def test_unanswered_leader_blamed_with_several_followers(nodes: tuple[str, ...], reachability: str) -> None:
+    leader = evaluate_member(
+        FakeSpecCluster(nodes).state, "node1", Leadership(True, "node1", 1, gets_no_responses=True)
+    )
+    assert reachability_and_reason(leader) == (reachability, "node1 is leader, but gets no responses.")
 
 
-def test_leader_is_not_blamed_if_its_followers_are_reported_to_be_down() -> None:
+def test_leader_not_blamed_when_followers_are_down() -> None:
     driver = three_live()
     for node in THREE[1:]:
         driver.frame(node, "error", STOPPED)
-    assert [said(judged(driver.state, node, Leadership(False))) for node in THREE[:2]] == [
+    assert [reachability_and_reason(evaluate_member(driver.state, node, Leadership(False))) for node in THREE[:2]] == [
         ("reachable", "node1 reports that it is running."),
         ("unreachable", "node2 is down, according to its own gateway."),
     ]
@@ -101,13 +103,13 @@ def test_leader_is_not_blamed_if_its_followers_are_reported_to_be_down() -> None
 def test_slow_link_is_no_fault_of_the_member() -> None:
     driver = three_live()
     driver.phase("node2", Phase.LIVE, Cause.SLOW_LINK)
-    assert said(judged(driver.state, "node2")) == (
+    assert reachability_and_reason(evaluate_member(driver.state, "node2")) == (
         "unknown",
         "node2 reports over a slow link, so its messages arrive late.",
     )
 
 
-def test_member_that_fell_silent_soon_after_its_leader_lost_it_is_not_called_partitioned() -> None:
+def test_member_silent_soon_after_loss_not_partitioned() -> None:
     driver = watched(*THREE)
     lost_s = driver.now_ns // NS
     driver.wait(2.5)
@@ -118,7 +120,7 @@ def test_member_that_fell_silent_soon_after_its_leader_lost_it_is_not_called_par
     driver.frame(
         "node1", "latency", latency(*(peer(node) | {"last_contact_unix": at} for node, at in contacts.items()))
     )
-    assert judged(driver.state, "node3").reachability is Reachability.UNKNOWN
+    assert evaluate_member(driver.state, "node3").reachability is Reachability.UNKNOWN
 
 
 def test_member_without_a_commit_index_misses_no_commits() -> None:
@@ -127,14 +129,14 @@ def test_member_without_a_commit_index_misses_no_commits() -> None:
     assert not cluster.run(20)[-1].members["node2"].is_lost
 
 
-def test_unknown_role_of_a_majority_casts_no_doubt_on_a_follower() -> None:
+def test_unknown_role_majority_does_not_affect_follower() -> None:
     cluster = FakeSpecCluster((*THREE, "node4"), writes=0)
     cluster.own["node3"] = cluster.own["node4"] = {"state": "Resting"}
     members = cluster.run(20)[-1].members
     assert [members[node].reachability for node in THREE[1:]] == [Reachability.REACHABLE, Reachability.UNKNOWN]
 
 
-def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> None:
+def test_only_direct_voter_refusals_confirm_quorum_loss() -> None:
     gateways = FakeSpecCluster()
     members = FakeEtcdCluster(calm_s=0)
     gateways.fail(THREE)
@@ -149,9 +151,7 @@ def test_only_the_own_processes_of_voters_prove_a_lost_quorum_by_refusing() -> N
     ("diagnosis", "is_added_again", "has_ended"),
     [(Diagnosis.NONE, False, True), (Diagnosis.FORWARDED_PORT, False, False), (Diagnosis.NONE, True, False)],
 )
-def test_refused_connection_is_only_evidence_about_the_present_process(
-    diagnosis: Diagnosis, is_added_again: bool, has_ended: bool
-) -> None:
+def test_refusal_applies_only_to_current_process(diagnosis: Diagnosis, is_added_again: bool, has_ended: bool) -> None:
     cluster = FakeEtcdCluster()
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED, diagnosis=diagnosis)
     cluster.run(12)
@@ -162,7 +162,7 @@ def test_refused_connection_is_only_evidence_about_the_present_process(
     assert MemberFacts("c", Evidence(state), Leadership(), None).has_process_ended is has_ended
 
 
-def test_member_that_never_started_is_not_missed_among_the_links() -> None:
+def test_unstarted_member_is_not_missing_link() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.more_members = [{"ID": "9"}]
     cluster.fail("c", Cause.TIMEOUT)
@@ -171,7 +171,7 @@ def test_member_that_never_started_is_not_missed_among_the_links() -> None:
 
 
 @pytest.mark.parametrize(("cause", "is_replaced"), [(Cause.REFUSED, True), (Cause.TIMEOUT, False)])
-def test_candidate_shows_that_a_leader_is_gone_only_if_its_process_has_ended(cause: Cause, is_replaced: bool) -> None:
+def test_candidate_implies_leader_loss_only_after_exit(cause: Cause, is_replaced: bool) -> None:
     cluster = FakeEtcdCluster()
     cluster.connect("a", Phase.BACKOFF, cause)
     cluster.load.per_second = 0
@@ -180,7 +180,7 @@ def test_candidate_shows_that_a_leader_is_gone_only_if_its_process_has_ended(cau
     assert MemberFacts("a", Evidence(cluster.state), Leadership(), None).is_replaced_leader is is_replaced
 
 
-def test_leader_whose_gateway_is_gone_is_not_lost_if_it_must_have_won_again() -> None:
+def test_reelected_leader_without_gateway_is_not_lost() -> None:
     driver = watched(*THREE)
     report(driver, "node1", 2, reporting=THREE[1:])
     assert not MemberFacts("node1", Evidence(driver.state), Leadership(), None).is_replaced_leader

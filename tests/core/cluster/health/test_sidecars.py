@@ -1,4 +1,4 @@
-"""Gateways that outlive their nodes, and send the guide's `error` in place of each status."""
+"""Tests for sidecar gateways that outlive their nodes and send `error` instead of `status`."""
 
 import pytest
 
@@ -15,9 +15,11 @@ from tests.support.reducer_driver import THREE
 def test_node_whose_gateway_only_sends_errors_is_not_responding(writes: int) -> None:
     cluster = FakeSpecCluster(writes=writes)
     cluster.failing = {"node2"}
-    seen = cluster.run(40)
-    assert {(health.level, health.headline) for health in seen[5:]} == {(Health.DEGRADED, "node2 is not responding")}
-    assert "gateway answers" in seen[-1].detail
+    health_history = cluster.run(40)
+    assert {(health.level, health.headline) for health in health_history[5:]} == {
+        (Health.DEGRADED, "node2 is not responding")
+    }
+    assert "gateway answers" in health_history[-1].detail
     assert cluster.alerts() == [(39, "warning")]
 
 
@@ -30,7 +32,7 @@ def test_node_that_was_dead_from_the_start_is_not_responding() -> None:
     assert [level for _at, level in cluster.alerts()] == ["warning"]
 
 
-def test_single_failed_statuses_raise_no_incident_whatever_else_arrives() -> None:
+def test_isolated_status_failures_raise_no_incident() -> None:
     cluster = FakeSpecCluster()
     for second in range(60):
         cluster.failing = {"node2"} if second % 10 == 0 else set()
@@ -45,7 +47,7 @@ def test_errors_between_statuses_raise_no_incident() -> None:
         assert cluster.run(1)[0].level is Health.HEALTHY
 
 
-def test_gateway_that_reports_its_error_only_once_is_no_sign_of_its_node_either() -> None:
+def test_single_gateway_error_is_not_node_activity() -> None:
     cluster = FakeSpecCluster()
     cluster.failing = {"node2"}
     cluster.run(1)
@@ -57,7 +59,7 @@ def test_gateway_that_reports_its_error_only_once_is_no_sign_of_its_node_either(
 
 
 @pytest.mark.slow
-def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_leader() -> None:
+def test_leaderless_survivor_skips_idle_alert_delay() -> None:
     cluster = FakeSpecCluster(writes=0)
     cluster.failing = set(THREE[:2])
     cluster.own["node3"] = {"state": "Candidate", "leader": ""}
@@ -67,32 +69,32 @@ def test_critical_alert_of_an_idle_cluster_does_not_wait_if_the_survivor_has_no_
 
 @pytest.mark.slow
 @pytest.mark.parametrize("sends_errors", [True, False])
-def test_verdict_holds_still_while_a_busy_cluster_commits_behind_gateways_without_a_status(sends_errors: bool) -> None:
+def test_health_stable_with_commits_but_missing_statuses(sends_errors: bool) -> None:
     cluster = FakeSpecCluster()
-    seen = []
+    health_history = []
     (cluster.failing if sends_errors else cluster.silent).update(THREE[:2])
     for _second in range(40):
         for node in THREE:
             cluster.frame(f"{node}:8080", "pong", None)
-        seen += cluster.run(1)
-    assert len({health.text for health in seen[15:]}) == 1
-    assert seen[-1].writes == Writes.WORKING
-    assert seen[-1].leader == "node1"
+        health_history += cluster.run(1)
+    assert len({health.text for health in health_history[15:]}) == 1
+    assert health_history[-1].writes == Writes.WORKING
+    assert health_history[-1].leader == "node1"
 
 
-def test_time_without_statuses_is_not_called_time_without_writes() -> None:
+def test_status_gap_not_reported_as_write_pause() -> None:
     cluster = FakeSpecCluster()
     cluster.failing = set(THREE)
     cluster.writes = 0
     cluster.run(45)
     cluster.failing = set()
-    seen = cluster.run(10)
-    assert seen[0].writes_text == "No writes seen yet."
-    assert seen[-1].writes_text == "No writes for 10\N{NO-BREAK SPACE}s."
+    health_history = cluster.run(10)
+    assert health_history[0].writes_text == "No writes seen yet."
+    assert health_history[-1].writes_text == "No writes for 10\N{NO-BREAK SPACE}s."
 
 
 @pytest.mark.slow
-def test_restart_that_reaches_back_into_a_closed_incident_states_no_upper_bound() -> None:
+def test_restart_in_closed_incident_has_no_upper_bound() -> None:
     cluster = FakeSpecCluster()
     cluster.report_uptime("node1", 86_400)
     cluster.fail(["node1"], Cause.BAD_CREDENTIALS)

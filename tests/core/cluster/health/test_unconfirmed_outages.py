@@ -1,4 +1,4 @@
-"""An outage that was only guessed from silence is withdrawn if nothing supports it."""
+"""Tests for retracting outages that were inferred from silence and never confirmed."""
 
 from collections.abc import Collection
 
@@ -26,7 +26,7 @@ def in_alarm(silent: Collection[str] = THREE[1:], writes: int = 0) -> FakeSpecCl
 
 @pytest.mark.slow
 @pytest.mark.parametrize("silent", [THREE[1:], THREE[:2]])
-def test_idle_cluster_whose_gateways_return_with_their_old_uptimes_had_no_outage(silent: tuple[str, ...]) -> None:
+def test_continuous_uptimes_retract_idle_outage(silent: tuple[str, ...]) -> None:
     cluster = in_alarm(silent)
     assert cluster.state.health.detail == "Writes are probably stopped, unless only the gateways are down."
     come_back(cluster, silent, OLD_UPTIME_S)
@@ -45,7 +45,7 @@ def test_idle_cluster_whose_gateways_return_with_their_old_uptimes_had_no_outage
     assert closing.text.endswith(WITHDRAWAL)
 
 
-def test_guess_is_withdrawn_only_when_the_last_node_is_back() -> None:
+def test_retraction_waits_for_last_node() -> None:
     cluster = in_alarm()
     come_back(cluster, ["node2"], OLD_UPTIME_S)
     cluster.run(100)
@@ -57,7 +57,7 @@ def test_guess_is_withdrawn_only_when_the_last_node_is_back() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("support", ["commits ended", "new term", "restart", "no uptime", "no leader"])
-def test_guess_stays_if_anything_supports_it(support: str) -> None:
+def test_outage_with_evidence_is_kept(support: str) -> None:
     cluster = in_alarm(writes=50 if support == "commits ended" else 0)
     if support == "no leader":
         cluster.own["node1"] = {"state": "Follower", "leader": ""}
@@ -74,7 +74,7 @@ def test_guess_stays_if_anything_supports_it(support: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("writes", [0, 50])
 @pytest.mark.parametrize("are_back", [False, True])
-def test_commit_withdraws_the_guess_if_the_nodes_stay_silent(writes: int, are_back: bool) -> None:
+def test_commit_retracts_outage_of_silent_nodes(writes: int, are_back: bool) -> None:
     cluster = in_alarm(writes=writes)
     cluster.writes = 50
     cluster.run(5)
@@ -84,7 +84,7 @@ def test_commit_withdraws_the_guess_if_the_nodes_stay_silent(writes: int, are_ba
     assert len(cluster.state.outages) == len(row.incident.outages) == are_back
 
 
-def test_uptimes_that_arrive_after_the_incident_has_closed_change_nothing() -> None:
+def test_uptimes_after_incident_closes_are_ignored() -> None:
     cluster = in_alarm()
     cluster.reconnect(THREE[1:])
     cluster.run(60)
@@ -95,7 +95,7 @@ def test_uptimes_that_arrive_after_the_incident_has_closed_change_nothing() -> N
     assert cluster.state.outages == row.incident.outages != ()
 
 
-def test_second_outage_of_a_busy_cluster_is_not_taken_for_that_of_an_idle_one() -> None:
+def test_second_busy_outage_not_treated_as_idle() -> None:
     cluster = in_alarm(writes=50)
     cluster.reconnect(THREE[1:])
     cluster.write(50)
@@ -108,7 +108,7 @@ def test_second_outage_of_a_busy_cluster_is_not_taken_for_that_of_an_idle_one() 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("late_s", [20, 35, 100])
-def test_withdrawn_outage_is_restored_if_the_nodes_were_back_before_their_gateways(late_s: int) -> None:
+def test_outage_restored_if_nodes_return_before_gateways(late_s: int) -> None:
     cluster = in_alarm(writes=50)
     cluster.writes = 50
     cluster.run(late_s)
@@ -121,7 +121,7 @@ def test_withdrawn_outage_is_restored_if_the_nodes_were_back_before_their_gatewa
     assert row.incident.withdrawn_outages == ()
 
 
-def test_guess_is_withdrawn_although_the_monitor_saw_nothing_for_a_while() -> None:
+def test_outage_retracted_despite_data_gap() -> None:
     cluster = in_alarm()
     cluster.fail(["node1"])
     cluster.run(60)
@@ -130,7 +130,7 @@ def test_guess_is_withdrawn_although_the_monitor_saw_nothing_for_a_while() -> No
     assert not cluster.state.outages
 
 
-def test_node_that_was_lost_long_before_does_not_support_the_guess() -> None:
+def test_earlier_node_loss_is_not_evidence() -> None:
     cluster = running_for_a_day(writes=0)
     for node in THREE[1:]:
         cluster.fail([node])

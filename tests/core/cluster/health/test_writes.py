@@ -1,4 +1,4 @@
-"""Whether writes work: a verdict of its own, which a leader alone does not prove."""
+"""Tests for write availability, which is evaluated separately from leadership."""
 
 from itertools import groupby
 
@@ -35,7 +35,7 @@ def test_rare_writes_do_not_flicker() -> None:
     assert set(verdicts[8:]) == {Writes.WORKING}  # after three pauses, their length is known
 
 
-def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
+def test_pending_entries_without_commits_stop_writes() -> None:
     driver = ReducerDriver("node1")
     lead(driver, 90, 90)
     lead(driver, 100, 100)
@@ -49,7 +49,7 @@ def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
     assert (outage.ended_ns is None) is False
 
 
-def test_waiting_entries_of_a_follower_prove_nothing() -> None:
+def test_pending_follower_entries_are_ignored() -> None:
     driver = ReducerDriver("node2")
     indices = {"last_log": 867, "last_log_term": 1, "commit_index": 41, "applied_index": 41}
     for _status in range(6):
@@ -68,7 +68,7 @@ def test_no_quorum_stops_writes() -> None:
     assert health.leader is None
 
 
-def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum() -> None:
+def test_writes_unknown_if_unreported_quorum_possible() -> None:
     driver = watched("node3")
     for term in range(2, 8):
         driver.status("node3", "Candidate", term, leader="")
@@ -80,7 +80,7 @@ def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("login_s", range(1, 9))
-def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int) -> None:
+def test_slow_logins_keep_good_write_status(login_s: int) -> None:
     cluster = FakeEtcdCluster(calm_s=0, connecting="bc")
     levels = []
     for second in range(15):
@@ -120,7 +120,7 @@ def test_members_that_wait_alike_are_all_named() -> None:
 
 
 @pytest.mark.parametrize("are_applied", [False, True])
-def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_ones(are_applied: bool) -> None:
+def test_missing_leader_status_requires_follower_commits(are_applied: bool) -> None:
     cluster = FakeEtcdCluster(calm_s=11)  # it ends with metrics, which are current for longer than a status
     del cluster.epochs["a:1"]  # its status is missing, but its peers do not miss it yet
     cluster.run(1)
@@ -129,7 +129,7 @@ def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_o
     assert cluster.state.health.writes is (Writes.WORKING if are_applied else Writes.UNKNOWN)
 
 
-def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> None:
+def test_first_write_ends_short_follower_reported_outage() -> None:
     driver = ReducerDriver("node2")
     for role, term, commit in (("Candidate", 2, 100), ("Follower", 3, 100), ("Follower", 3, 101)):
         driver.real_status("node2", role, term, commit)
@@ -139,7 +139,7 @@ def test_first_write_ever_ends_a_short_outage_that_one_follower_has_shown() -> N
     assert (outage.ended_ns is None) is False
 
 
-def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
+def test_client_pause_at_election_is_not_serious_outage() -> None:
     driver = ReducerDriver("node2", "node3")
     for second in range(0, 100, 5):
         for node in ("node2", "node3"):
@@ -148,7 +148,7 @@ def test_clients_that_pause_around_an_election_are_no_serious_outage() -> None:
     assert [outage.is_serious for outage in driver.state.outages] == [False]
 
 
-def test_leader_that_commits_without_a_majority_is_named_and_its_writes_count() -> None:
+def test_leader_committing_without_majority() -> None:
     driver = ReducerDriver("node1")
     lost_s = driver.now_ns // NS + 10
     for second in range(40):
@@ -174,7 +174,7 @@ def test_stall_is_not_over_as_soon_as_its_clients_give_up() -> None:
     assert [writes for writes, _same in groupby(verdicts)] == [Writes.STOPPED, Writes.UNKNOWN, Writes.IDLE]
 
 
-def test_cluster_without_writes_is_idle_again_under_a_leader_that_is_not_watched() -> None:
+def test_cluster_idle_again_under_unmonitored_leader() -> None:
     driver = ReducerDriver("node1", "node2")
     for role, term in [("Leader", 1)] * 2 + [("Follower", 2)] * 4:
         driver.real_status("node1", role, term)
@@ -184,7 +184,7 @@ def test_cluster_without_writes_is_idle_again_under_a_leader_that_is_not_watched
     assert driver.state.health.writes == Writes.IDLE
 
 
-def test_leader_that_commits_nothing_is_not_said_to_lack_a_leader() -> None:
+def test_stalled_leader_not_reported_as_leaderless() -> None:
     driver = ReducerDriver("node1")
     for log_end in range(100, 108):
         indices = {"last_log": log_end, "commit_index": 100, "applied_index": 100}

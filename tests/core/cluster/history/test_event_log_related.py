@@ -1,4 +1,4 @@
-"""Related events of an event."""
+"""Tests for finding related events."""
 
 from msgspec.structs import replace
 
@@ -29,20 +29,20 @@ def only(driver: ReducerDriver, event_type: str) -> Event:
 
 def test_events_are_related_only_by_their_evidence() -> None:
     driver = election()
-    lost = only(driver, "leader_lost")
-    elected = only(driver, "leader_change")
-    stopped = only(driver, "node_unreachable")
-    assert relation(lost, elected) is Relation.END
-    assert relation(elected, lost) is Relation.BEGINNING
-    assert relation(next(event for event in driver.events if event.type == "error"), stopped) is Relation.TOGETHER
-    assert relation(stopped, only(driver, "node_reachable")) is Relation.END
-    assert relation(stopped, elected) is Relation.AROUND
-    inferred = next(
+    leader_loss = only(driver, "leader_lost")
+    leader_change = only(driver, "leader_change")
+    node_loss = only(driver, "node_unreachable")
+    assert relation(leader_loss, leader_change) is Relation.END
+    assert relation(leader_change, leader_loss) is Relation.BEGINNING
+    assert relation(next(event for event in driver.events if event.type == "error"), node_loss) is Relation.TOGETHER
+    assert relation(node_loss, only(driver, "node_reachable")) is Relation.END
+    assert relation(node_loss, leader_change) is Relation.AROUND
+    role_change = next(
         event for event in driver.events if event.type == "state_change" and event.node == "node3" and event.is_derived
     )
     candidacy = next(event for event in driver.events if event.type == "state_change")
-    assert relation(inferred, candidacy) is Relation.BASIS
-    assert relation(candidacy, inferred) is Relation.CONSEQUENCE
+    assert relation(role_change, candidacy) is Relation.BASIS
+    assert relation(candidacy, role_change) is Relation.CONSEQUENCE
 
 
 def test_related_events_are_sorted_and_distinct() -> None:
@@ -50,12 +50,12 @@ def test_related_events_are_sorted_and_distinct() -> None:
     log = EventLog(start=100)
     log.extend(driver.events)
     number = 100 + driver.events.index(only(driver, "leader_lost"))
-    found = related_events(log, number)
-    assert 0 < len(found) <= MAX_RELATED
-    assert [item.event.at_ns for item in found] == sorted(item.event.at_ns for item in found)
-    assert number not in [item.number for item in found]
-    assert all(log[item.number] is item.event for item in found)
-    types = [item.event.type for item in found]
+    related_numbers = related_events(log, number)
+    assert 0 < len(related_numbers) <= MAX_RELATED
+    assert [item.event.at_ns for item in related_numbers] == sorted(item.event.at_ns for item in related_numbers)
+    assert number not in [item.number for item in related_numbers]
+    assert all(log[item.number] is item.event for item in related_numbers)
+    types = [item.event.type for item in related_numbers]
     assert types.count("error") == 1
     assert {"leader_change", "node_unreachable"} <= set(types)
     assert not {"status", "connection"} & set(types)
@@ -63,12 +63,12 @@ def test_related_events_are_sorted_and_distinct() -> None:
 
 def test_related_events_are_found_among_many_others() -> None:
     driver = election()
-    lost = driver.events.index(only(driver, "leader_lost"))
+    loss_number = driver.events.index(only(driver, "leader_lost"))
     others = [
         replace(only(driver, "node_reachable"), node=f"node{number}", observer=f"{number}") for number in range(30)
     ]
     log = EventLog()
-    log.extend([*driver.events[: lost + 1], *others, *driver.events[lost + 1 :]])
-    types = [event.event.type for event in related_events(log, lost)]
+    log.extend([*driver.events[: loss_number + 1], *others, *driver.events[loss_number + 1 :]])
+    types = [event.event.type for event in related_events(log, loss_number)]
     assert len(types) == MAX_RELATED
     assert {"leader_change", "node_unreachable"} <= set(types)

@@ -1,4 +1,4 @@
-"""The role history of each node and the past leaders: as reported, unknown without a report, and limited in length."""
+"""Tests for node role history and leadership history."""
 
 from collections.abc import Mapping
 
@@ -97,7 +97,7 @@ def test_role_history_stays_the_same_object_if_no_role_changes() -> None:
     assert driver.state.role_spans is spans
 
 
-def seen(spans: Mapping[str, Spans], at_ns: int, term: int = 1, **roles: Role) -> Mapping[str, Spans]:
+def record_roles(spans: Mapping[str, Spans], at_ns: int, term: int = 1, **roles: Role) -> Mapping[str, Spans]:
     """Return the spans after a view with these members."""
     health = ClusterHealth(members={name: MemberHealth(name, role) for name, role in roles.items()})
     nodes = {
@@ -110,7 +110,7 @@ def seen(spans: Mapping[str, Spans], at_ns: int, term: int = 1, **roles: Role) -
 def test_last_of_two_roles_at_the_same_time_is_kept() -> None:
     spans: Mapping[str, Spans] = {}
     for at_ns, role in ((1, Role.FOLLOWER), (2, Role.CANDIDATE), (3, Role.LEADER), (3, Role.FOLLOWER)):
-        spans = seen(spans, at_ns, node1=role)
+        spans = record_roles(spans, at_ns, node1=role)
     assert [(span.role, span.since_ns) for span in spans["node1"]] == [
         (Role.FOLLOWER, 1),
         (Role.CANDIDATE, 2),
@@ -121,17 +121,17 @@ def test_last_of_two_roles_at_the_same_time_is_kept() -> None:
 def test_oldest_roles_of_a_node_are_dropped() -> None:
     spans: Mapping[str, Spans] = {}
     for at_ns in range(MAX_ROLE_SPANS + 10):
-        spans = seen(spans, at_ns, at_ns, steady=Role.FOLLOWER, unstable=Role.CANDIDATE)
+        spans = record_roles(spans, at_ns, at_ns, steady=Role.FOLLOWER, unstable=Role.CANDIDATE)
     assert len(spans["unstable"]) == MAX_ROLE_SPANS
     assert len(spans["steady"]) == 1
     assert [spans[node][0].since_ns for node in ("unstable", "steady")] == [10, 0]
 
 
-def test_role_history_of_the_nodes_removed_first_is_dropped() -> None:
+def test_earliest_removed_node_history_is_evicted() -> None:
     spans: Mapping[str, Spans] = {}
     for number in range(MAX_REMOVED + 3):
-        spans = seen(spans, number, 1, old=Role.LEADER, **{f"node{number}": Role.FOLLOWER})
-    spans = seen(spans, 10_000)
+        spans = record_roles(spans, number, 1, old=Role.LEADER, **{f"node{number}": Role.FOLLOWER})
+    spans = record_roles(spans, 10_000)
     assert list(spans) == ["old", *(f"node{number}" for number in range(4, MAX_REMOVED + 3))]
 
 
@@ -165,7 +165,7 @@ def test_election_that_no_report_shows_is_unknown() -> None:
     assert all(lead.outage is None for lead in leadership_intervals(driver.state))
 
 
-def test_leader_is_unknown_during_a_blind_span() -> None:
+def test_leader_is_unknown_during_data_gap() -> None:
     driver = election()
     driver.wait(2)
     for node in THREE:
@@ -180,7 +180,7 @@ def test_leader_is_unknown_during_a_blind_span() -> None:
 
 
 @pytest.mark.slow
-def test_blind_spans_split_leaderships() -> None:
+def test_data_gaps_split_leaderships() -> None:
     driver = ReducerDriver()
     for term, leader in ((1, "node1"), (2, "node2")):
         for _beat in range(2):
@@ -213,7 +213,7 @@ def test_election_of_an_unknown_leader_is_no_leaderless_span() -> None:
     assert leaders_of(driver) == [("node1", True, 0, 5), (None, False, 5, 15)]
 
 
-def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
+def test_only_confirmed_part_of_outage_is_leaderless() -> None:
     outage = Outage(TimeBounds(8, 11), 14, 17, is_leaderless=True)
     state = ClusterState(
         now_ns=40,
@@ -236,12 +236,12 @@ def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
     assert unknown_ns(state, 0, 40) == 3
 
 
-def test_leader_that_committed_nothing_keeps_its_lane_until_the_election() -> None:
+def test_stalled_leader_keeps_lane_until_election() -> None:
     outage = Outage(TimeBounds(8, 11), 24, 27, is_leaderless=True, had_leader=True)
     spans = (LeadershipSpan("node1", 1, 0, 22), LeadershipSpan("node2", 2, 27))
     state = ClusterState(now_ns=40, leaderships=spans, outages=(outage,))
-    found = [(lead.leader, lead.until_ns, lead.outage) for lead in leadership_intervals(state)]
-    assert found == [("node1", 22, None), (None, 24, outage), (None, 27, None), ("node2", 40, None)]
+    intervals = [(lead.leader, lead.until_ns, lead.outage) for lead in leadership_intervals(state)]
+    assert intervals == [("node1", 22, None), (None, 24, outage), (None, 27, None), ("node2", 40, None)]
 
 
 def test_intervals_begin_with_the_oldest_leader_that_is_kept() -> None:

@@ -1,4 +1,4 @@
-"""Whose values the graphs get, and which of many metrics have a history."""
+"""Tests for selecting which nodes and metrics are sampled for graphs."""
 
 from collections.abc import Iterable
 from pathlib import Path
@@ -29,7 +29,7 @@ def with_metrics(count: int) -> FakeCluster:
     return fake
 
 
-def test_chosen_metric_gets_a_history_of_all_nodes_in_place_of_another() -> None:
+def test_selected_metric_evicts_another_on_all_nodes() -> None:
     monitor = with_metrics(200).monitor
     assert len(monitor.series.of_kinds("gauge")) == 3 * MAX_NAMES
     choose_metrics(monitor.series, monitor.state, ("m199",))
@@ -38,36 +38,41 @@ def test_chosen_metric_gets_a_history_of_all_nodes_in_place_of_another() -> None
 
 
 @pytest.mark.slow
-def test_deleted_metrics_make_room_and_leave_the_memory() -> None:
+def test_deleted_metrics_free_capacity_and_memory() -> None:
     fake = with_metrics(1)
     for node in NODES[1:]:
         fake.frame(node, "custom_metrics", {"m0": None})
-    stored = versions(fake.monitor.series)
+    stored_versions = versions(fake.monitor.series)
     checkpoint = new_samples(fake.monitor.series, {})
     for number in range(4 * MAX_NAMES):
         fake.now_s += 0.01
         fake.frame("node1", "custom_metrics", {f"m{number - 1}": None, f"m{number}": {"type": "gauge", "value": 1}})
     assert names_with_history(fake.monitor.series) == {f"m{number}"}
     assert len(fake.monitor.series.of_kinds("gauge")) == MAX_NAMES + 1
-    assert names_with_history(restore_series([checkpoint, new_samples(fake.monitor.series, stored)])) == {f"m{number}"}
+    assert names_with_history(restore_series([checkpoint, new_samples(fake.monitor.series, stored_versions)])) == {
+        f"m{number}"
+    }
 
 
-def test_any_checkpoint_has_a_gauge_that_was_sent_long_ago_and_its_end() -> None:
+def test_checkpoints_include_old_gauge_and_its_end() -> None:
     fake = with_metrics(8)
     store = fake.monitor.series
     key = SeriesKey("gauge", "m7", "value", "node2")
-    stored = versions(store)
+    stored_versions = versions(store)
     go_on(fake, 100)
-    lasting = new_samples(store, stored)
+    ongoing_samples = new_samples(store, stored_versions)
     fake.phase("node2", Phase.BACKOFF, Cause.REFUSED)
-    for checkpoints, holds in ([lasting], [True, True]), ([lasting, new_samples(store, stored)], [True, False]):
+    for checkpoints, holds in (
+        ([ongoing_samples], [True, True]),
+        ([ongoing_samples, new_samples(store, stored_versions)], [True, False]),
+    ):
         series = restore_series(checkpoints).get(key)
         assert series is not None
         assert series.values.tolist() == [7]
         assert [value_at(series, fake.now_s + by_s) is not None for by_s in (-1, 1)] == holds
 
 
-def test_latency_is_that_of_a_follower_only_until_the_leader_sends_its_own() -> None:
+def test_follower_latency_used_until_leader_reports() -> None:
     fake = with_metrics(0)
     senders = []
     for node in ("node3", "node1", "node3"):
@@ -77,7 +82,7 @@ def test_latency_is_that_of_a_follower_only_until_the_leader_sends_its_own() -> 
     assert senders == ["node3", "node1", "node1"]
 
 
-def test_node_that_catches_up_is_no_peak_of_commits() -> None:
+def test_catch_up_causes_no_commit_rate_spike() -> None:
     fake = FakeCluster()
     fake.phase("node2", Phase.LIVE)
     for commit in (9_000, 9_050, 0, 4_000, 9_200, 9_250):
@@ -96,7 +101,7 @@ def test_rare_statuses_have_a_rate_of_commits() -> None:
     assert [series.values.tolist() for _key, series in fake.monitor.series.of_kinds("commit_rate")] == [[10, 10]]
 
 
-def test_value_that_cannot_be_drawn_or_was_reset_ends_the_one_before() -> None:
+def test_invalid_or_reset_value_ends_previous_value() -> None:
     fake = with_metrics(0)
     stats = EXAMPLES["latency"]["aggregated"]["append_entries"]
     for value, count in ((5, 9), (1e300, 0)):

@@ -1,4 +1,4 @@
-"""Series are contiguous, contain only finite numbers, and have breaks at gaps. Delays do not change a rate."""
+"""Tests for time series storage, gaps and rate calculation."""
 
 import math
 import random
@@ -25,7 +25,7 @@ from tests.support.reducer_driver import START_S, STOPPED, ReducerDriver, latenc
 RATE = SeriesKey("commit_rate", "", "value")
 
 
-def filled(count: int) -> Series:
+def make_series(count: int) -> Series:
     series = Series()
     for number in range(count):
         series.append(float(number), number * 2.0, origin="node1", is_after_gap=False)
@@ -53,15 +53,15 @@ def test_samples_are_split_at_any_nanosecond() -> None:
         series.append(at_ns / NS, 1.0, origin="node1", is_after_gap=False)
     samples = new_samples(book, {})
     for count, at_ns in enumerate(times_ns, 1):
-        known, _after = split_samples(samples, at_ns + 1_000)
-        parts = split_samples(samples, at_ns, known)
+        earlier_samples, _after = split_samples(samples, at_ns + 1_000)
+        parts = split_samples(samples, at_ns, earlier_samples)
         lengths = [len(half) for part in parts if (half := restore_series([part]).get(key)) is not None]
         assert lengths == [length for length in (count, len(times_ns) - count) if length]
 
 
 @pytest.mark.parametrize("count", [0, 1, 255, 256, 257, 5_000, CAPACITY, CAPACITY + 1, 2 * CAPACITY + 77])
 def test_latest_samples_are_contiguous(count: int) -> None:
-    series = filled(count)
+    series = make_series(count)
     expected = [float(number) for number in range(max(0, count - CAPACITY), count)]
     assert series.times_s.tolist() == expected
     assert series.values.tolist() == [2 * time_s for time_s in expected]
@@ -70,7 +70,7 @@ def test_latest_samples_are_contiguous(count: int) -> None:
 
 
 def test_invalid_or_older_value_is_not_added() -> None:
-    series = filled(3)
+    series = make_series(3)
     for value in (math.nan, math.inf, 1.7e308, 10**400):
         series.append(3.0, value, origin="node1", is_after_gap=False)
     for time_s in (1.0, math.nan):
@@ -79,7 +79,7 @@ def test_invalid_or_older_value_is_not_added() -> None:
 
 
 def test_gaps_and_other_sources_begin_a_segment() -> None:
-    series = filled(60)
+    series = make_series(60)
     series.append(61.5, 1, origin="node1", is_after_gap=False)
     assert series.breaks_s.tolist() == []
     series.append(68, 1, origin="node1", is_after_gap=False)
@@ -111,13 +111,13 @@ def test_commit_rate_comes_from_the_leaders_status() -> None:
 
 def test_latency_series_come_only_from_the_leader() -> None:
     driver = three_live()
-    reported = latency(peer("node2", p50=1.5), peer("node3", p50=2.5))
-    for reported_peer in reported["peers"].values():
+    payload = latency(peer("node2", p50=1.5), peer("node3", p50=2.5))
+    for reported_peer in payload["peers"].values():
         reported_peer["append_entries"]["p99_value_ms"] = 3.0
-    reported["aggregated"]["append_entries"] = reported["peers"]["node2"]["append_entries"]
-    reported["aggregated"]["request_vote"] = {**reported["peers"]["node2"]["append_entries"], "count": 0}
-    driver.frame("node1", "latency", reported)
-    driver.frame("node2", "latency", reported)
+    payload["aggregated"]["append_entries"] = payload["peers"]["node2"]["append_entries"]
+    payload["aggregated"]["request_vote"] = {**payload["peers"]["node2"]["append_entries"], "count": 0}
+    driver.frame("node1", "latency", payload)
+    driver.frame("node2", "latency", payload)
     keys = driver.series.keys()
     assert {(key.kind, key.name, key.stat) for key in keys if key.stat != "value"} == {
         (kind, name, stat)
@@ -130,14 +130,14 @@ def test_latency_series_come_only_from_the_leader() -> None:
 
 
 def calls(count: int, p50: float) -> dict[str, float]:
-    reported = {
+    payload = {
         "last_value_ms": p50,
         "min_value_ms": p50,
         "max_value_ms": p50,
         "avg_value_ms": p50,
         "p50_value_ms": p50,
     }
-    return {"count": count, **reported}
+    return {"count": count, **payload}
 
 
 def by_rest(p50: float, votes: int = 2) -> dict[str, Any]:
@@ -154,41 +154,41 @@ def by_rest(p50: float, votes: int = 2) -> dict[str, Any]:
     }
 
 
-def mixed(p50: float) -> dict[str, Any]:
+def mixed_latency(p50: float) -> dict[str, Any]:
     """Return the mix of all RPCs to node2 in the status of a Go gateway (wire.md §3.1)."""
-    reported = {"p50_latency_ms": p50, "avg_latency_ms": p50, "sample_count": 11, "reachable": True}
-    return {"peers": [{"id": "node2", "latency": reported}, {"id": "node3"}]}
+    payload = {"p50_latency_ms": p50, "avg_latency_ms": p50, "sample_count": 11, "reachable": True}
+    return {"peers": [{"id": "node2", "latency": payload}, {"id": "node3"}]}
 
 
-def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vote() -> None:
+def test_rest_latency_has_series_per_rpc() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader")
     for votes in (2, 3, 3):
         driver.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
     keys = driver.series.keys()
-    found = {(key.name, key.rpc): driver.series.get(key) for key in keys if key.stat == "p50"}
-    values = {key: series.values.tolist() for key, series in found.items() if series is not None}
+    p50_series = {(key.name, key.rpc): driver.series.get(key) for key in keys if key.stat == "p50"}
+    values = {key: series.values.tolist() for key, series in p50_series.items() if series is not None}
     assert values == {("node2", ""): [1.5] * 3, ("node2", "request_vote"): [7.0]}
 
 
 def test_mix_of_all_rpcs_has_its_own_series() -> None:
     driver = ReducerDriver("node1")
-    driver.real_status("node1", "Leader", **mixed(3.0))
+    driver.real_status("node1", "Leader", **mixed_latency(3.0))
     for p50 in (1.5, 1.6):
         driver.wait(1)
         driver.rest("node1", RestCall.LATENCY, by_rest(p50))
     driver.wait(3)
-    driver.real_status("node1", "Leader", **mixed(3.0))  # there is better, recent latency from REST
+    driver.real_status("node1", "Leader", **mixed_latency(3.0))  # there is better, recent latency from REST
     for _beat in range(4):
         driver.wait(4)
-        driver.real_status("node1", "Leader", **mixed(3.5))
+        driver.real_status("node1", "Leader", **mixed_latency(3.5))
     mix = SeriesKey("peer", "node2", "p50", rpc=ALL_RPCS)
     assert values(driver, mix) == [3.0, 3.5]
     assert values(driver, replace(mix, rpc="")) == [1.5, 1.6]
     assert breaks(driver.series.get(mix)) == [21]
 
 
-def test_latency_of_a_peer_that_has_not_responded_since_is_no_sample() -> None:
+def test_stale_peer_latency_adds_no_sample() -> None:
     driver = three_live()
     for contact_s in (1, 2, 2, 2, 5):
         driver.wait(1)
@@ -198,7 +198,7 @@ def test_latency_of_a_peer_that_has_not_responded_since_is_no_sample() -> None:
     assert (series.times_s - START_S).tolist() == [1, 2, 5]
 
 
-def test_metric_is_not_repeated_while_its_topic_is_off_or_before_it_is_reported_again() -> None:
+def test_metric_not_repeated_after_unsubscribe() -> None:
     driver = three_live()
     driver.frame("node1", "custom_metrics", {"metrics": {"queue": {"type": "gauge", "value": 5}}})
     for topics in (ALL_TOPICS, ALL_TOPICS - {Topic.CUSTOM_METRICS}, ALL_TOPICS):
@@ -212,23 +212,23 @@ def test_metric_is_not_repeated_while_its_topic_is_off_or_before_it_is_reported_
 
 def test_series_have_a_break_at_each_gap() -> None:
     driver = three_live()
-    reported = latency(peer("node2"))
+    payload = latency(peer("node2"))
     key = SeriesKey("peer", "node2", "p50")
     for _ in range(3):
         driver.wait(1)
-        driver.frame("node1", "latency", reported)
+        driver.frame("node1", "latency", payload)
     assert breaks(driver.series.get(key)) == []
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(1)
     driver.live("node1")
     driver.status("node1", "Leader")
-    driver.frame("node1", "latency", reported)
+    driver.frame("node1", "latency", payload)
     assert breaks(driver.series.get(key)) == [4]
     driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY}), Kind.SENT)
     driver.wait(1)
     driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
     driver.wait(1)
-    driver.frame("node1", "latency", reported)
+    driver.frame("node1", "latency", payload)
     assert breaks(driver.series.get(key)) == [4, 6]
 
 
@@ -268,7 +268,7 @@ def values(driver: ReducerDriver, key: SeriesKey) -> list[float]:
     return [] if series is None else series.values.tolist()
 
 
-def test_follower_lag_is_updated_in_each_status_period_and_unknown_while_it_is_down() -> None:
+def test_follower_lag_sampled_each_period_unless_down() -> None:
     driver = three_live()
     for behind in (30, 20):
         driver.wait(5)
@@ -303,7 +303,7 @@ def test_term_series_rises_with_its_message() -> None:
     assert [(at - START_S, term) for at, term in zip(series.times_s, series.values, strict=True)] == [(0, 1), (7, 2)]
 
 
-def test_merged_series_have_a_break_at_a_blind_span() -> None:
+def test_merged_series_break_at_data_gap() -> None:
     driver = three_live()
     driver.wait(5)
     driver.beat(commit=110)
@@ -334,7 +334,7 @@ def test_metrics_have_one_sample_per_message() -> None:
     assert values(driver, SeriesKey("gauge", "depth", "value", "node1")) == [7, 7]
 
 
-def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick() -> None:
+def test_counter_grows_evenly_despite_tick_jitter() -> None:
     driver = ReducerDriver()
     passed_s = 0
     driver.live("node1")
@@ -352,8 +352,8 @@ def test_number_of_metric_series_is_limited() -> None:
     driver = ReducerDriver("node1")
     driver.status("node1")
     driver.wait(4)
-    reported = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_NAMES + 9)}
-    driver.frame("node1", "custom_metrics", reported)
+    payload = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_NAMES + 9)}
+    driver.frame("node1", "custom_metrics", payload)
     driver.wait(1)
     assert sum(key.kind == "gauge" for key in driver.series.keys()) == MAX_NAMES  # noqa: SIM118 - no mapping
 
@@ -365,13 +365,13 @@ def test_counter_has_no_peak_when_its_node_is_back() -> None:
         driver.status("node1")
         driver.wait(1)
         driver.frame("node1", "custom_metrics", {"seconds": {"type": "histogram", "value": count}})
-    observed = driver.series.get(SeriesKey("counter", "seconds", "value", "node1"))
-    assert observed is not None
-    assert observed.values.tolist()[-3:] == [100, 1_300, 1_400]
-    assert counter_rates(observed, Series()).sent.values.tolist() == [20, 20, 20]
+    counter_series = driver.series.get(SeriesKey("counter", "seconds", "value", "node1"))
+    assert counter_series is not None
+    assert counter_series.values.tolist()[-3:] == [100, 1_300, 1_400]
+    assert counter_rates(counter_series, Series()).sent.values.tolist() == [20, 20, 20]
 
 
-def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:
+def test_close_statuses_do_not_zero_commit_rate() -> None:
     driver = three_live()
     for wait_s, commit in ((5, 200), (1, 200), (4, 300), (1, 300), (1, 300), (1, 300)):
         driver.wait(wait_s)
@@ -423,7 +423,7 @@ def test_delayed_statuses_give_no_commit_rate() -> None:
 
 
 @pytest.mark.parametrize(("waiting_index", "rate"), [(1_000, 10), (200, 0)], ids=["survivor", "from a snapshot"])
-def test_first_commits_after_a_long_election_count_unless_the_node_restarted(waiting_index: int, rate: int) -> None:
+def test_commits_after_election_count_unless_restarted(waiting_index: int, rate: int) -> None:
     driver = ReducerDriver("node1")
     driver.status("node1", "Leader", commit=1_000)
     for term in range(2, 22):
@@ -434,13 +434,13 @@ def test_first_commits_after_a_long_election_count_unless_the_node_restarted(wai
     assert highest_rate(driver) == rate
 
 
-def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
+def test_overdue_rate_sample_starts_gap() -> None:
     times_s = np.arange(10.0)
     assert longest_gap_s(times_s, 5, 11) == 0
     assert longest_gap_s(times_s, 5, 29) == 20
 
 
-def test_rates_of_a_follower_are_not_connected_to_those_of_the_leader() -> None:
+def test_follower_and_leader_rates_are_not_joined() -> None:
     cluster = FakeEtcdCluster(calm_s=3, connecting="a")
     cluster.connect("a")
     cluster.run(8)

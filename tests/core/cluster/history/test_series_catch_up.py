@@ -1,4 +1,4 @@
-"""The estimate when a lag will be zero."""
+"""Tests for estimating when a lagging follower will catch up."""
 
 import pytest
 
@@ -7,10 +7,10 @@ from helios_desktop.core.cluster.history.trends import catch_up_s
 
 
 def series(*values: float, every_s: float = 5.0, gap_before: int | None = None) -> Series:
-    made = Series()
+    lag_series = Series()
     for number, value in enumerate(values):
-        made.append(number * every_s, value, origin="node1", is_after_gap=number == gap_before)
-    return made
+        lag_series.append(number * every_s, value, origin="node1", is_after_gap=number == gap_before)
+    return lag_series
 
 
 def test_catch_up_estimate_follows_the_trend_of_the_lag() -> None:

@@ -1,4 +1,4 @@
-"""A simulated cluster whose incidents can be described."""
+"""Simulated cluster for testing incident descriptions."""
 
 from datetime import UTC
 

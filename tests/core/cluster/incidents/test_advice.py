@@ -1,4 +1,4 @@
-"""The advice for Helios is filled in, and its commands are safe to paste."""
+"""Tests that Helios advice is complete and its commands are safe to paste."""
 
 import pytest
 from msgspec.structs import replace
@@ -9,8 +9,8 @@ from tests.support.reducer_driver import three_live
 
 
 def test_both_ends_of_the_network_can_be_told_apart() -> None:
-    found = [step.what for step in steps_for("packet_loss", ["node1"], three_live().state)]
-    assert "Measure the packet loss between node1 and its peers node2 and node3." in found
+    instructions = [step.what for step in steps_for("packet_loss", ["node1"], three_live().state)]
+    assert "Measure the packet loss between node1 and its peers node2 and node3." in instructions
 
 
 def test_stop_with_an_unknown_end_asks_about_the_machine() -> None:
@@ -30,7 +30,7 @@ def test_cause_of_another_version_has_no_advice() -> None:
         ("-f", "uptime -s", ""),
     ],
 )
-def test_command_has_the_host_of_the_member_only_if_that_is_plain(host: str, uptime: str, ping: str) -> None:
+def test_command_includes_only_safe_host(host: str, uptime: str, ping: str) -> None:
     state = three_live().state
     state = replace(state, members={"node2": replace(state.members["node2"], address=f"{host}:7000")})
     assert [step.command for step in steps_for("stopped", ["node2"], state, NS)[:2]] == ["", uptime]

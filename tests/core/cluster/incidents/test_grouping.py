@@ -1,4 +1,4 @@
-"""How incidents begin, change and end. The rules have their own tests."""
+"""Tests for the incident lifecycle. Rules are tested separately."""
 
 import pytest
 
@@ -24,17 +24,17 @@ def test_stopped_member_is_one_incident_until_it_is_back() -> None:
     driver = watched(*THREE)
     stopped_ns = driver.now_ns
     stop(driver, "node3")
-    (begun,) = driver.state.open_incidents
-    assert begun.cause == "stopped"
-    assert begun.nodes == ("node3",)
-    assert begun.severity == Severity.WARNING
-    assert stopped_ns - STATUS_PERIOD_S * NS <= begun.since_ns <= stopped_ns
+    (open_incident,) = driver.state.open_incidents
+    assert open_incident.cause == "stopped"
+    assert open_incident.nodes == ("node3",)
+    assert open_incident.severity == Severity.WARNING
+    assert stopped_ns - STATUS_PERIOD_S * NS <= open_incident.since_ns <= stopped_ns
     for _report in range(5):
         report(driver)
-    (ended,) = incidents(driver)
-    assert ended.key == begun.key
-    assert (ended.until_ns is None) is False
-    assert ended.outage is None
+    (closed_incident,) = incidents(driver)
+    assert closed_incident.key == open_incident.key
+    assert (closed_incident.until_ns is None) is False
+    assert closed_incident.outage is None
     assert not driver.state.open_incidents
 
 
@@ -74,12 +74,12 @@ def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
     ("lasted_ms", "ended_ms", "text"),
     [(1_990, 2_010, "0.9 to 2.1 s"), (1_000, 2_100, "up to 2.1 s"), (15_000, None, "at least 14 s")],
 )
-def test_duration_of_an_outage_contains_the_truth(lasted_ms: int, ended_ms: int | None, text: str) -> None:
+def test_outage_bounds_contain_true_duration(lasted_ms: int, ended_ms: int | None, text: str) -> None:
     outage = Outage(TimeBounds(0, NS), lasted_ms * 10**6, ended_ms and ended_ms * 10**6)
     assert outage.text.replace("\xa0", " ") == text
 
 
-def test_longest_outage_has_the_highest_upper_limit_unless_that_hides_a_certain_one() -> None:
+def test_longest_outage_by_upper_bound_and_certainty() -> None:
     brief = Outage(TimeBounds(0, NS), 2 * NS, 3 * NS)
     vague = Outage(TimeBounds(0, 0), 0, 20 * NS)
     certain = Outage(TimeBounds(0, NS), 16 * NS, 17 * NS)

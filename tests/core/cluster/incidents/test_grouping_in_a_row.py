@@ -1,4 +1,4 @@
-"""A fault that comes soon after another one is not mistaken for it. The recordings are of a real etcd."""
+"""Tests that consecutive faults stay distinct, using real etcd recordings."""
 
 import pytest
 
@@ -25,12 +25,14 @@ def test_freeze_after_a_restart_is_a_fault_of_its_own(
     name: str, killed: tuple[str, ...], frozen: tuple[str, ...]
 ) -> None:
     state = ClusterState()
-    resolved = []
+    resolutions = []
     for observation in real_fault(f"{name}.json.xz"):
         state, events = apply_observation(state, observation)
-        resolved += [item.body for item in events if isinstance(item.body, Incident) and item.body.until_ns is not None]
+        resolutions += [
+            item.body for item in events if isinstance(item.body, Incident) and item.body.until_ns is not None
+        ]
         assert "disk_hangs" not in {finding.cause for finding in state.health.findings}
-    parts = [part for incident in (*resolved, *state.open_incidents) for part in parts_of(incident.faults)]
+    parts = [part for incident in (*resolutions, *state.open_incidents) for part in parts_of(incident.faults)]
     assert [(part[0].cause, nodes_of(part)) for part in parts] == [("stopped", killed), ("frozen", frozen)]
     assert all(fault.severity >= Severity.WARNING for part in parts for fault in part)
 
@@ -44,8 +46,8 @@ def test_restarts_in_turn_are_each_a_warning() -> None:
         cluster.change(node, responds=True, started_s=started_s)
         cluster.run(30)
     cluster.run(150)
-    found = [(fault.cause, fault.node, fault.severity) for incident in cluster.incidents for fault in incident.faults]
-    assert found == [("stopped", "b", Severity.WARNING), ("stopped", "c", Severity.WARNING)]
+    faults = [(fault.cause, fault.node, fault.severity) for incident in cluster.incidents for fault in incident.faults]
+    assert faults == [("stopped", "b", Severity.WARNING), ("stopped", "c", Severity.WARNING)]
 
 
 @pytest.mark.parametrize(
@@ -56,7 +58,7 @@ def test_restarts_in_turn_are_each_a_warning() -> None:
         (Cause.SSH_UNREACHABLE, "c is unreachable"),
     ],
 )
-def test_member_that_is_lost_after_the_restart_of_another_is_named(cause: Cause, headline: str) -> None:
+def test_member_lost_after_peer_restart_is_named(cause: Cause, headline: str) -> None:
     cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", responds=False)
     cluster.run(10)

@@ -1,4 +1,4 @@
-"""How the findings about members that are polled become incidents."""
+"""Tests for grouping findings about polled members into incidents."""
 
 import pytest
 from msgspec.structs import replace
@@ -9,7 +9,7 @@ from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
-def test_transfer_is_an_incident_although_the_old_leader_has_another_problem() -> None:
+def test_transfer_from_faulty_leader_is_incident() -> None:
     cluster = FakeEtcdCluster()
     cluster.present_certificate("a", 1)
     cluster.run(2)
@@ -46,7 +46,7 @@ def test_incident_names_the_new_leader_after_its_second_fault() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("missing", [0, 1, 40])
 @pytest.mark.parametrize("term", [2, 1])
-def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: int, term: int) -> None:
+def test_restore_is_data_loss_only_at_lower_revision(missing: int, term: int) -> None:
     cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     for name in "abc":
@@ -61,7 +61,7 @@ def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: i
     assert ("data_lost" in [incident.cause for incident in cluster.incidents]) == bool(missing)
 
 
-def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still_name_it() -> None:
+def test_step_down_overrides_stale_followers() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("a", leader="")
     cluster.load.per_second = 0
@@ -74,7 +74,7 @@ def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still
 
 
 @pytest.mark.slow
-def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago() -> None:
+def test_slow_disk_does_not_reopen_hung_disk_incident() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("c", syncs=0, sends=False, commits=False, pending=3)
     cluster.run(12)
@@ -100,17 +100,19 @@ def test_crash_loop_ends_with_its_last_restart(interval_s: int) -> None:
     assert 0 <= loop.until_ns - last_ns <= 4 * NS
 
 
-@pytest.mark.parametrize(("failed", "troubled"), [(6, ("c",)), (0, ("a", "b", "c"))])
-def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: int, troubled: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(("failed", "affected_nodes"), [(6, ("c",)), (0, ("a", "b", "c"))])
+def test_write_timeouts_do_not_mark_peers_slow(failed: int, affected_nodes: tuple[str, ...]) -> None:
     cluster = FakeEtcdCluster()
     for pending in (15, 12, 9):
         cluster.change("c", pending=pending, failed=failed)
         cluster.run(2)
-    assert [finding.nodes for finding in cluster.state.health.findings if finding.cause == "slow_writes"] == [troubled]
+    assert [finding.nodes for finding in cluster.state.health.findings if finding.cause == "slow_writes"] == [
+        affected_nodes
+    ]
     assert (("slow_replication", "") in cluster.found) == (not failed)
 
 
-def test_bad_network_is_not_over_after_a_few_calm_seconds() -> None:
+def test_network_incident_survives_brief_recovery() -> None:
     cluster = FakeEtcdCluster()
     for pending in (15, 12, 9, 12):
         cluster.change("c", pending=pending)
@@ -130,7 +132,7 @@ def test_slow_writes_and_no_tolerance_are_no_contrast() -> None:
     assert cluster.state.health.text == "a has a slow disk. Writes are slow, and any failure stops them."
 
 
-def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_later() -> None:
+def test_stop_ends_at_process_start_not_reconnect() -> None:
     cluster = FakeEtcdCluster(calm_s=10)
     cluster.fail("c")
     cluster.run(28)
@@ -143,7 +145,7 @@ def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_l
 
 
 @pytest.mark.slow
-def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() -> None:
+def test_first_uptime_reveals_start_during_incident() -> None:
     cluster = FakeEtcdCluster(calm_s=4, connecting="c")
     cluster.fail("c", Cause.TIMEOUT)
     cluster.run(26)
@@ -154,7 +156,7 @@ def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() ->
 
 
 @pytest.mark.parametrize("calm_s", [0, 10])
-def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int) -> None:
+def test_loss_time_requires_earlier_participation(calm_s: int) -> None:
     cluster = FakeEtcdCluster(calm_s=calm_s, connecting="" if calm_s else "c")
     cluster.fail("c", Cause.TIMEOUT)
     cluster.run(15)
@@ -174,7 +176,7 @@ def test_incident_is_no_longer_planned_once_a_member_is_lost() -> None:
     assert [incident.is_planned for incident in cluster.incidents] == [False]
 
 
-def test_member_that_is_lost_during_a_long_outage_does_not_explain_it() -> None:
+def test_member_lost_mid_outage_is_not_its_cause() -> None:
     cluster = FakeEtcdCluster()
     cluster.load.per_second = 0
     cluster.change("abc", leader="")
@@ -184,7 +186,7 @@ def test_member_that_is_lost_during_a_long_outage_does_not_explain_it() -> None:
     assert cluster.findings == [("no_leader", "", False), ("stopped", "c", False)]
 
 
-def test_member_that_is_partitioned_and_then_stopped_has_one_fault_after_the_other() -> None:
+def test_partition_then_stop_are_consecutive_faults() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("c", leader="", cut="ab", commits=False)
     cluster.run(25)

@@ -1,4 +1,4 @@
-"""Whatever the rules find, spans are only appended, extended and ended, and a closed incident never changes."""
+"""Incident invariants: spans are only appended, extended or ended, and closed incidents are immutable."""
 
 from graphlib import TopologicalSorter
 from typing import Final
@@ -37,7 +37,7 @@ class Findings:
         self._alerts = Alerts()
         self.incidents: dict[tuple[str, int], Incident] = {}
 
-    def hold(self, ticks: int, *found: str, tick_s: int = 1) -> list[Alert]:
+    def hold(self, ticks: int, *finding_specs: str, tick_s: int = 1) -> list[Alert]:
         """Find these, such as `stopped a`, at each tick. Return the notifications."""
         findings = [
             Finding(
@@ -46,11 +46,11 @@ class Findings:
                 text="",
                 level=Health.CRITICAL if cause in CRITICAL else Health.DEGRADED,
             )
-            for cause, *nodes in map(str.split, found)
+            for cause, *nodes in map(str.split, finding_specs)
         ]
-        lost = {node for finding in findings if finding.cause in LOSSES for node in finding.nodes}
-        members = {node: MemberHealth(node, reachability=Reachability.UNREACHABLE) for node in lost}
-        sent: list[Alert] = []
+        lost_nodes = {node for finding in findings if finding.cause in LOSSES for node in finding.nodes}
+        members = {node: MemberHealth(node, reachability=Reachability.UNREACHABLE) for node in lost_nodes}
+        sent_alerts: list[Alert] = []
         for _tick in range(ticks):
             now = tick(self.state.now_ns + tick_s * NS)
             state = replace(self.state, now_ns=now.received_ns, last_tick=now)
@@ -58,12 +58,14 @@ class Findings:
                 state, self._evidence, Leadership(), {**state.health.members, **members}, WriteVerdict()
             )
             self.state, events = update_incidents(state, facts, findings, now)
-            reported = (event.body for event in events if isinstance(event.body, Incident))
-            for incident in (*reported, *self.state.open_incidents):
+            reported_incidents = (event.body for event in events if isinstance(event.body, Incident))
+            for incident in (*reported_incidents, *self.state.open_incidents):
                 self._keep(incident)
-            self._alerts, changed = check_alerts(self._alerts, find_conditions(self.state, events), now.received_ns)
-            sent += changed
-        return sent
+            self._alerts, changed_alerts = check_alerts(
+                self._alerts, find_conditions(self.state, events), now.received_ns
+            )
+            sent_alerts += changed_alerts
+        return sent_alerts
 
     def _keep(self, incident: Incident) -> None:
         if (before := self.incidents.get(incident.key)) is not None:
@@ -84,17 +86,19 @@ CAUSES: Final = st.sampled_from([*LOSSES, *CRITICAL, "slow_disk", "crash_loop", 
 @given(
     st.lists(st.tuples(st.sampled_from([1, 2, 5, 29, 31]), st.dictionaries(st.sampled_from("abc"), CAUSES)), max_size=8)
 )
-def test_each_loss_is_named_and_announced_and_each_alert_is_resolved(steps: list[tuple[int, dict[str, str]]]) -> None:
+def test_every_loss_alerts_and_resolves(steps: list[tuple[int, dict[str, str]]]) -> None:
     cluster = Findings()
-    sent = list[Alert]()
+    sent_alerts = list[Alert]()
     for ticks, causes in steps:
-        sent += cluster.hold(ticks, *(f"{cause} {node}" for node, cause in causes.items()))
-    sent += cluster.hold(32)
-    lost = {node for ticks, causes in steps for node, cause in causes.items() if cause in LOSSES and ticks > 3}
-    assert lost <= {node for incident in cluster.incidents.values() for node in incident.nodes}
-    assert lost <= {node for alert in sent if alert.until_ns is None for node in alert.nodes}
+        sent_alerts += cluster.hold(ticks, *(f"{cause} {node}" for node, cause in causes.items()))
+    sent_alerts += cluster.hold(32)
+    lost_nodes = {node for ticks, causes in steps for node, cause in causes.items() if cause in LOSSES and ticks > 3}
+    assert lost_nodes <= {node for incident in cluster.incidents.values() for node in incident.nodes}
+    assert lost_nodes <= {node for alert in sent_alerts if alert.until_ns is None for node in alert.nodes}
     assert not cluster.state.open_incidents
-    assert sorted({alert.number for alert in sent}) == sorted(alert.number for alert in sent if alert.until_ns)
+    assert sorted({alert.number for alert in sent_alerts}) == sorted(
+        alert.number for alert in sent_alerts if alert.until_ns
+    )
     for incident in cluster.incidents.values():
         episodes = [row.incident for row in episode_rows(incident_row(incident, cluster.state.now_ns))]
         assert sum((episode.faults for episode in episodes), ()) == incident.faults
@@ -116,7 +120,7 @@ def test_death_of_a_member_with_a_slow_disk_is_announced() -> None:
 
 
 @pytest.mark.slow
-def test_brief_slowness_is_never_announced_however_often_it_comes() -> None:
+def test_repeated_brief_slowness_never_alerts() -> None:
     cluster = Findings()
     for _hiccup in range(20):
         assert cluster.hold(8, "overload b") == cluster.hold(15) == []
@@ -146,7 +150,7 @@ def test_sleep_of_the_monitor_does_not_lengthen_a_fault() -> None:
     assert cluster.state.open_incidents[0].title.timed == "b was frozen for at least 12\xa0s"
 
 
-def test_member_that_is_down_for_long_does_not_absorb_later_faults() -> None:
+def test_long_downtime_does_not_absorb_later_faults() -> None:
     cluster = Findings()
     (first,) = cluster.hold(3, "stopped a", tick_s=STANDING_NS // NS // 2)
     (second,) = cluster.hold(5, "stopped a", "frozen b", "no_leader")
@@ -170,7 +174,7 @@ def test_symptom_belongs_to_one_fault_only() -> None:
     assert (partition.until_ns or cluster.state.now_ns) <= freeze.since_ns
 
 
-def test_second_outage_without_a_cause_is_a_fault_that_lasts() -> None:
+def test_second_unexplained_outage_is_ongoing_fault() -> None:
     cluster = Findings()
     cluster.hold(5, "no_leader")
     cluster.hold(8)
@@ -178,7 +182,7 @@ def test_second_outage_without_a_cause_is_a_fault_that_lasts() -> None:
     assert [fault.until_ns is None for fault in cluster.state.open_incidents[0].faults] == [False, True]
 
 
-def test_at_least_is_true_of_the_shorter_fault() -> None:
+def test_lower_bound_holds_for_shorter_fault() -> None:
     cluster = Findings()
     cluster.hold(10, "frozen a", "frozen b")
     cluster.hold(30, "frozen b")
@@ -189,22 +193,22 @@ def test_at_least_is_true_of_the_shorter_fault() -> None:
 def test_hiccup_does_not_keep_the_alert_of_an_earlier_run_open() -> None:
     (loss,) = Findings().hold(5, "stopped a")
     (slowness,) = Findings().hold(90, "slow_disk a")
-    restarted = Findings()
-    restarted.hold(3, "slow_disk b")
-    assert seems_over(loss.key, loss.nodes, restarted.state, [name for name, _occurrence in loss.troubles])
+    next_run = Findings()
+    next_run.hold(3, "slow_disk b")
+    assert seems_over(loss.key, loss.nodes, next_run.state, [name for name, _occurrence in loss.troubles])
     assert not seems_over(
-        slowness.key, slowness.nodes, restarted.state, [name for name, _occurrence in slowness.troubles]
+        slowness.key, slowness.nodes, next_run.state, [name for name, _occurrence in slowness.troubles]
     )
 
 
-def test_incident_that_opens_at_the_check_which_ends_the_last_one_gets_its_own_alert() -> None:
+def test_back_to_back_incidents_get_separate_alerts() -> None:
     cluster = Findings()
     cluster.hold(5, "stopped a")
-    found = find_conditions(cluster.state)
+    report = find_conditions(cluster.state)
     now_ns = cluster.state.now_ns
-    alerts, (first,) = check_alerts(Alerts(), found, now_ns)
-    with_end = replace(found, ended={first.key: EndedCondition("", now_ns)})
-    alerts, (resolved,) = check_alerts(alerts, with_end, now_ns + 40 * NS)
-    alerts, (second,) = check_alerts(alerts, found, now_ns + 41 * NS)
-    assert resolved.until_ns == now_ns
+    alerts, (first,) = check_alerts(Alerts(), report, now_ns)
+    with_end = replace(report, ended={first.key: EndedCondition("", now_ns)})
+    alerts, (resolution,) = check_alerts(alerts, with_end, now_ns + 40 * NS)
+    alerts, (second,) = check_alerts(alerts, report, now_ns + 41 * NS)
+    assert resolution.until_ns == now_ns
     assert second.number == first.number + 1

@@ -1,4 +1,4 @@
-"""An uptime that arrives long after a node has returned."""
+"""Tests for uptime messages that arrive long after a node recovers."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What must hold for the words of every description."""
+"""Shared assertions on the wording of incident descriptions."""
 
 import re
 from collections import Counter
@@ -13,9 +13,9 @@ _PRESENT = re.compile(
 
 
 def check_wording(description: IncidentDescription) -> None:
-    told = [description.title, description.why, *(" ".join(item[:2]) for item in description.evidence)]
+    passages = [description.title, description.why, *(" ".join(item[:2]) for item in description.evidence)]
     texts = [
-        *told,
+        *passages,
         *description.impact,
         *(step.what for step in description.steps),
     ]

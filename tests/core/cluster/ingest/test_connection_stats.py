@@ -29,7 +29,7 @@ def test_each_message_is_one_event() -> None:
         assert not event.is_derived
 
 
-def test_malformed_messages_are_counted_and_are_events_with_their_text() -> None:
+def test_malformed_messages_are_counted_and_logged() -> None:
     driver = ReducerDriver("node1")
     for text in ("not json", '{"type":"status","data":5}'):
         (event,) = driver.text("node1", text)
@@ -50,7 +50,7 @@ def test_received_type_with_the_name_of_an_inferred_one_is_kept() -> None:
 def test_state_has_the_time_of_the_last_observation() -> None:
     driver = ReducerDriver()
     clocks_ns = []
-    seen: list[Callable[[], object]] = [
+    actions: list[Callable[[], object]] = [
         lambda: driver.phase("node1", Phase.LIVE),
         lambda: driver.text("node1", PING_FRAME, Kind.SENT),
         lambda: driver.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT),
@@ -59,7 +59,7 @@ def test_state_has_the_time_of_the_last_observation() -> None:
         lambda: driver.rest("node1", RestCall.SNAPSHOT, {"has_snapshot": False}),
         lambda: driver.text("node1", "{}", Kind.REST, "GET /elsewhere"),
     ]
-    for see in seen:
+    for see in actions:
         driver.now_ns += NS
         see()
         clocks_ns.append(driver.state.now_ns - driver.now_ns)
@@ -74,18 +74,21 @@ def test_confirmed_subscriptions_end_with_the_connection() -> None:
 
 
 def test_ending_a_gap_keeps_the_others() -> None:
-    lasting = tuple(Gap(node, "disconnected", 5) for node in ("node1", "node2", "node3"))
-    ended = replace(lasting[1], until_ns=9)
-    assert connection_stats.end_gap(lasting, 9, "node2", "disconnected") == ((lasting[0], ended, lasting[2]), ended)
+    open_gaps = tuple(Gap(node, "disconnected", 5) for node in ("node1", "node2", "node3"))
+    ended_gap = replace(open_gaps[1], until_ns=9)
+    assert connection_stats.end_gap(open_gaps, 9, "node2", "disconnected") == (
+        (open_gaps[0], ended_gap, open_gaps[2]),
+        ended_gap,
+    )
 
 
 def test_oldest_ended_gap_is_dropped() -> None:
-    lasting = tuple(Gap(f"node{number}", "disconnected", number) for number in range(MAX_SPANS))
+    open_gaps = tuple(Gap(f"node{number}", "disconnected", number) for number in range(MAX_SPANS))
     new = Gap("node", "disconnected", MAX_SPANS)
-    assert connection_stats.add_gap(lasting, new) == (*lasting[1:], new)
+    assert connection_stats.add_gap(open_gaps, new) == (*open_gaps[1:], new)
     for at in (0, 7, MAX_SPANS - 1):
-        over = (*lasting[:at], replace(lasting[at], until_ns=at + 1), *lasting[at + 1 :])
-        assert connection_stats.add_gap(over, new) == (*lasting[:at], *lasting[at + 1 :], new)
+        over = (*open_gaps[:at], replace(open_gaps[at], until_ns=at + 1), *open_gaps[at + 1 :])
+        assert connection_stats.add_gap(over, new) == (*open_gaps[:at], *open_gaps[at + 1 :], new)
 
 
 def test_pong_gives_round_trip_and_clock_offset() -> None:
@@ -110,7 +113,7 @@ def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
     assert driver.observer("node1").traffic.rtt_ns is None
 
 
-def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
+def test_pong_without_timestamp_gives_only_round_trip() -> None:
     driver = ReducerDriver("node1")
     driver.text("node1", PING_FRAME, Kind.SENT)
     driver.text("node1", '{"type":"pong","timestamp":"noon"}')
@@ -191,8 +194,8 @@ def test_topics_turned_on_together_each_end_their_gap() -> None:
     driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}), Kind.SENT)
     driver.wait(1)
     events = driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
-    ended = [event.body.topic for event in events if isinstance(event.body, Gap)]
-    assert ended == [Topic.LATENCY, Topic.UPTIME]
+    ended_topics = [event.body.topic for event in events if isinstance(event.body, Gap)]
+    assert ended_topics == [Topic.LATENCY, Topic.UPTIME]
 
 
 def test_missing_message_is_a_gap_of_unknown_size() -> None:
@@ -210,11 +213,11 @@ def test_missing_message_is_a_gap_of_unknown_size() -> None:
     assert driver.observer("node1").traffic.lost == 1
 
 
-@pytest.mark.parametrize("sent", [PING_FRAME, subscribe_frame(ALL_TOPICS)])
-def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
+@pytest.mark.parametrize("sent_frame", [PING_FRAME, subscribe_frame(ALL_TOPICS)])
+def test_missing_message_is_detected_after_a_sent_message(sent_frame: str) -> None:
     driver = ReducerDriver("node1")
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
-    driver.text("node1", sent, Kind.SENT)
+    driver.text("node1", sent_frame, Kind.SENT)
     driver.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=7)
     assert driver.observer("node1").traffic.lost == 1
 
@@ -233,9 +236,9 @@ def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
 def test_lost_connection_is_a_gap_and_an_event_when_it_ends() -> None:
     driver = three_live()
     driver.wait(1)
-    (lost,) = driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
-    assert lost.type == "connection_lost"
-    assert lost.body == ConnectionEvent(Phase.BACKOFF, Cause.SERVER_CLOSED, "", 1, None)
+    (loss,) = driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    assert loss.type == "connection_lost"
+    assert loss.body == ConnectionEvent(Phase.BACKOFF, Cause.SERVER_CLOSED, "", 1, None)
     since_ns = driver.now_ns
     assert driver.state.gaps == (Gap("node2", "disconnected", since_ns),)
     assert driver.node("node2").is_stale
@@ -264,29 +267,29 @@ def test_first_connection_is_a_gap_only_if_it_fails() -> None:
 def test_connection_state_keeps_its_login_path() -> None:
     driver = ReducerDriver()
     first = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 3, 7 * NS, 8 * NS, "/login")
-    again = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 4, 9 * NS)
+    retry = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 4, 9 * NS)
     since_ns = driver.now_ns
-    for change in (first, again):
+    for change in (first, retry):
         (event,) = driver.see(connection_observation("node1", 1, driver.now_ns, change))
         assert event.body == ConnectionEvent(change.phase, change.cause, "no", change.attempt, change.retry_at_ns)
-        reported = driver.observer("node1")
-        assert reported.connection.phase == Phase.BACKOFF
-        assert reported.connection.cause == Cause.REFUSED
-        assert reported.connection.detail == "no"
-        assert reported.connection.attempt == change.attempt
-        assert reported.connection.retry_at_ns == change.retry_at_ns
-        assert reported.connection.token_expires_at_ns == change.token_expires_at_ns
-        assert reported.connection.login_path == "/login"
-        assert reported.connection.since_ns == since_ns
+        observer = driver.observer("node1")
+        assert observer.connection.phase == Phase.BACKOFF
+        assert observer.connection.cause == Cause.REFUSED
+        assert observer.connection.detail == "no"
+        assert observer.connection.attempt == change.attempt
+        assert observer.connection.retry_at_ns == change.retry_at_ns
+        assert observer.connection.token_expires_at_ns == change.token_expires_at_ns
+        assert observer.connection.login_path == "/login"
+        assert observer.connection.since_ns == since_ns
         driver.now_ns += NS
 
 
-def test_connection_belongs_to_the_node_in_its_name_until_the_first_status() -> None:
+def test_connection_name_identifies_node_until_status() -> None:
     driver = ReducerDriver()
-    reported = [driver.live("node1")[0]]
+    events = [driver.live("node1")[0]]
     driver.status("node1", "Leader")
-    reported += [driver.live(observer)[0] for observer in ("node3", "gateway")]
-    assert [(event.node, event.timestamp) for event in reported] == [("", ""), ("node3", ""), ("", "")]
+    events += [driver.live(observer)[0] for observer in ("node3", "gateway")]
+    assert [(event.node, event.timestamp) for event in events] == [("", ""), ("node3", ""), ("", "")]
 
 
 def test_connection_after_polling_makes_nothing_stale() -> None:
@@ -318,15 +321,15 @@ def test_two_missing_statuses_are_a_status_timeout() -> None:
     assert silent.node == "node2"
     assert silent.timestamp == ""
     assert silent.body == NodeReach("node2", "no status for 12\xa0s", since_ns)
-    assert [reported.kind for reported in silent.evidence] == [Kind.FRAME, Kind.TICK]
+    assert [observation.kind for observation in silent.evidence] == [Kind.FRAME, Kind.TICK]
     assert driver.observer("node2").freshness.is_stale
     assert driver.node("node2").is_stale
     assert not driver.node("node1").is_stale
     driver.wait(5)
-    _status, received, *_others = driver.status("node2")
-    assert received.type == "status_resumed"
-    assert received.after_ns == since_ns
-    assert received.body == NodeReach("node2", "a status arrived", since_ns)
+    _status, recovery, *_others = driver.status("node2")
+    assert recovery.type == "status_resumed"
+    assert recovery.after_ns == since_ns
+    assert recovery.body == NodeReach("node2", "a status arrived", since_ns)
     assert not driver.node("node2").is_stale
 
 

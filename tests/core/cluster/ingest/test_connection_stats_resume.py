@@ -1,4 +1,4 @@
-"""Gaps after a reconnect to our own gateway, which can resume and reports how many messages it dropped."""
+"""Tests for gaps after reconnecting to a gateway that supports resume and reports dropped messages."""
 
 import json
 from typing import Any
@@ -91,16 +91,16 @@ def test_polling_ends_the_gap() -> None:
     driver = ReducerDriver()
     since_ns = lost_after(driver, 5)
     assert types(driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)) == ["connection", "gap"]
-    blocked = Gap("node1", "disconnected", since_ns, driver.now_ns)
-    assert list(driver.state.gaps) == [blocked]
+    expected_gap = Gap("node1", "disconnected", since_ns, driver.now_ns)
+    assert list(driver.state.gaps) == [expected_gap]
     driver.wait(1)
     driver.live("node1")
     assert types(send(driver, 6, 5)) == ["custom_metrics", "gap"]
     opening = Gap("node1", "disconnected", driver.now_ns, driver.now_ns, lost=0)
-    assert list(driver.state.gaps) == [blocked, opening]
+    assert list(driver.state.gaps) == [expected_gap, opening]
 
 
-def test_rest_responses_are_applied_after_a_short_resumed_connection() -> None:
+def test_rest_responses_applied_after_short_resume() -> None:
     driver = ReducerDriver("node1")
     numbered_status(driver, "node1", 5, 0)
     for seq in (6, 7):
@@ -161,9 +161,9 @@ def test_dropped_messages_are_a_gap_with_their_number() -> None:
     send(driver, 5, 0)
     since_ns = driver.now_ns
     driver.wait(2)
-    reported = {"error": "17 messages were lost: you read too slowly", "lost": 17}
+    payload = {"error": "17 messages were lost: you read too slowly", "lost": 17}
     # Its `prev` is the last dropped message, so the sequence numbers show the gap as well.
-    error, gap = driver.frame("node1", "error", reported, boot="a", seq=30, prev=28)
+    error, gap = driver.frame("node1", "error", payload, boot="a", seq=30, prev=28)
     assert error.type == "error"
     assert gap.body == Gap("node1", "lost", since_ns, driver.now_ns, lost=17)
     assert driver.observer("node1").traffic.lost == 1
@@ -198,7 +198,7 @@ def test_lost_count_without_sequence_numbers_is_ignored() -> None:
     assert types(driver.frame("node1", "error", {"error": "x", "lost": 9})) == ["error"]
 
 
-def test_replayed_status_is_no_evidence_for_the_present() -> None:
+def test_replayed_status_is_not_current_evidence() -> None:
     driver = ReducerDriver("node1", "node2")
     numbered_status(driver, "node1", 5, 0)
     numbered_status(driver, "node2", 5, 0)
@@ -237,16 +237,16 @@ def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
     seq = 1
     expected: list[tuple[str, int | None]] = []
     send(driver, seq, 0, "0")
-    for what, number in todo:
+    for action, number in todo:
         driver.wait(1)
-        if what in {"resumes", "begins again", "restarts"}:
+        if action in {"resumes", "begins again", "restarts"}:
             driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
             for _ in range(number):
                 driver.phase("node1", Phase.SYNCING)
                 driver.phase("node1", Phase.BACKOFF, Cause.REFUSED, 2)
             driver.live("node1")
         prev = seq
-        match what:
+        match action:
             case "leaves out":
                 prev = seq + number
                 expected.append(("lost", None))
@@ -263,7 +263,7 @@ def test_gaps_match_lost_messages(todo: list[tuple[str, int]]) -> None:
                 prev = seq
                 expected.append(("disconnected", None))
         seq = max(seq, prev) + number + 1
-        if what == "says so":
+        if action == "says so":
             driver.frame("node1", "error", {"error": "lost", "lost": number}, boot=str(boot), seq=seq, prev=prev)
         else:
             send(driver, seq, prev, str(boot))
@@ -280,7 +280,7 @@ def test_lost_count_is_encoded_beside_the_documented_keys() -> None:
     assert summary(event) == "x"
 
 
-def test_old_follower_role_in_a_replay_does_not_depose_the_leader() -> None:
+def test_replayed_follower_role_does_not_depose_leader() -> None:
     driver = ReducerDriver(*THREE)
     for seq, node in enumerate(THREE, 1):
         numbered_status(driver, node, seq, 0, state="Leader" if node == "node1" else "Follower")
@@ -293,10 +293,10 @@ def test_old_follower_role_in_a_replay_does_not_depose_the_leader() -> None:
     driver.wait(1)
     driver.live("node3")
     driver.text("node3", PING_FRAME, Kind.SENT)
-    elected = {"old_state": "Candidate", "new_state": "Leader", "term": 2}
+    role_change = {"old_state": "Candidate", "new_state": "Leader", "term": 2}
     events = (
         *numbered_status(driver, "node3", 10, 3),
-        *driver.frame("node3", "state_change", elected, boot="a", seq=20, prev=10),
+        *driver.frame("node3", "state_change", role_change, boot="a", seq=20, prev=10),
         *numbered_status(driver, "node3", 40, 20, state="Leader", term=2, leader="node3"),
         *driver.frame("node3", "pong", None, boot="a", seq=41, prev=40),
     )

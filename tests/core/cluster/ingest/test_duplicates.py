@@ -1,4 +1,4 @@
-"""A change that both a push and a status report is one event: the second report completes the first."""
+"""Tests for deduplicating changes reported by both a push message and a status."""
 
 import pytest
 
@@ -32,26 +32,26 @@ def table(**metrics: dict[str, object]) -> dict[str, object]:
 
 def test_push_after_the_status_completes_the_inferred_change() -> None:
     driver = real()
-    (_status, derived, *_rest) = driver.real_status("node2", "Candidate", 6)
-    assert derived.type == "state_change"
-    assert derived.is_derived is True
+    (_status, inferred_event, *_rest) = driver.real_status("node2", "Candidate", 6)
+    assert inferred_event.type == "state_change"
+    assert inferred_event.is_derived is True
     driver.wait(1)
-    (completed,) = driver.frame(
+    (completed_event,) = driver.frame(
         "node2",
         "state_change",
         {"old_state": "", "new_state": "Candidate", "term": 0},
         timestamp="2026-11-23T08:00:00.5Z",
     )
-    assert completed.completes is derived
-    assert completed.body == StateChange("Follower", "Candidate", 6)
-    assert completed.is_derived is False
-    assert completed.is_pushed is True
-    assert completed.timestamp == "2026-11-23T08:00:00.5Z"
-    assert completed.at_ns == derived.at_ns
-    assert completed.after_ns == derived.at_ns - 5 * NS
-    assert len(completed.evidence) == 3
-    assert of_type(driver, "state_change") == [completed]
-    record = event_record(completed)
+    assert completed_event.completes is inferred_event
+    assert completed_event.body == StateChange("Follower", "Candidate", 6)
+    assert completed_event.is_derived is False
+    assert completed_event.is_pushed is True
+    assert completed_event.timestamp == "2026-11-23T08:00:00.5Z"
+    assert completed_event.at_ns == inferred_event.at_ns
+    assert completed_event.after_ns == inferred_event.at_ns - 5 * NS
+    assert len(completed_event.evidence) == 3
+    assert of_type(driver, "state_change") == [completed_event]
+    record = event_record(completed_event)
     assert "derived" not in record
     assert record["data"] == {"node_id": "node2", "old_state": "Follower", "new_state": "Candidate", "term": 6}
     assert types(driver.real_status("node2", "Candidate", 6)) == []  # nothing is missing
@@ -59,24 +59,24 @@ def test_push_after_the_status_completes_the_inferred_change() -> None:
 
 def test_status_after_a_push_fills_in_the_term() -> None:
     driver = real()
-    (pushed,) = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})[:1]
-    assert pushed.body == StateChange("Follower", "Leader", 0)  # the old role is known, the new term is not
+    (pushed_event,) = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Leader", "term": 0})[:1]
+    assert pushed_event.body == StateChange("Follower", "Leader", 0)  # the old role is known, the new term is not
     driver.wait(2)
     driver.real_status("node2", "Leader", 6)
-    (reported,) = of_type(driver, "state_change")
-    assert reported.completes is pushed
-    assert reported.body == StateChange("Follower", "Leader", 6)
-    assert reported.is_derived is False
-    assert reported.observation == pushed.observation
-    assert reported.evidence == (driver.observations[-1],)
+    (event,) = of_type(driver, "state_change")
+    assert event.completes is pushed_event
+    assert event.body == StateChange("Follower", "Leader", 6)
+    assert event.is_derived is False
+    assert event.observation == pushed_event.observation
+    assert event.evidence == (driver.observations[-1],)
 
 
-def test_inferred_change_has_the_interval_between_two_status_messages() -> None:
+def test_inferred_change_spans_two_statuses() -> None:
     driver = real()
     before_ns = driver.now_ns - 5 * NS
-    (_status, derived, *_rest) = driver.real_status("node2", "Leader", 6)
-    assert [reported.received_ns for reported in derived.evidence] == [before_ns, driver.now_ns]
-    record = event_record(derived)
+    (_status, inferred_event, *_rest) = driver.real_status("node2", "Leader", 6)
+    assert [observation.received_ns for observation in inferred_event.evidence] == [before_ns, driver.now_ns]
+    record = event_record(inferred_event)
     assert record["derived"] is True
     assert record["interval"] == {"after": "2027-01-15T08:00:00.000000000Z", "until": "2027-01-15T08:00:05.000000000Z"}
 
@@ -84,9 +84,9 @@ def test_inferred_change_has_the_interval_between_two_status_messages() -> None:
 def test_inferred_election_events_have_evidence_and_interval() -> None:
     driver = real()
     driver.real_status("node2", "Leader", 6)
-    derived = [event for event in driver.events if event.is_derived and event.at_ns == driver.now_ns]
-    assert [event.type for event in derived] == ["state_change", "term_change", "leader_change"]
-    for event in derived:
+    inferred_events = [event for event in driver.events if event.is_derived and event.at_ns == driver.now_ns]
+    assert [event.type for event in inferred_events] == ["state_change", "term_change", "leader_change"]
+    for event in inferred_events:
         assert event.evidence[-1] is event.observation
         assert event.after_ns == event.at_ns - 5 * NS
 
@@ -103,24 +103,24 @@ def test_push_completes_an_inferred_change_only_once() -> None:
     driver.real_status("node2", "Candidate", 6)
     for _push in range(2):
         driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 6})
-    assert [reported.completes is None for reported in of_type(driver, "state_change")] == [False, True]
+    assert [event.completes is None for event in of_type(driver, "state_change")] == [False, True]
 
 
 def test_push_with_a_later_term_is_another_event() -> None:
     driver = real()
     driver.real_status("node2", "Candidate", 6)
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 7})
-    assert [reported.is_derived for reported in of_type(driver, "state_change")] == [True, False]
+    assert [event.is_derived for event in of_type(driver, "state_change")] == [True, False]
 
 
-def test_push_without_a_term_completes_an_event_from_another_gateway() -> None:
+def test_termless_push_completes_other_gateways_event() -> None:
     driver = real()
     driver.live("gw2:8443")
     driver.real_status("gw2:8443", term=5, node="node2")
     driver.real_status("node2", "Candidate", 6)
     driver.frame("gw2:8443", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
-    (reported,) = of_type(driver, "state_change")
-    assert reported.body == StateChange("Follower", "Candidate", 6)
+    (event,) = of_type(driver, "state_change")
+    assert event.body == StateChange("Follower", "Candidate", 6)
 
 
 def test_late_push_is_another_event() -> None:
@@ -136,9 +136,9 @@ def test_peer_change_from_several_nodes_is_one_event() -> None:
     change = {"event_type": "added", "peer_id": "node4", "peer_address": "node4:1"}
     for node in THREE:
         driver.frame(node, "peer_change", change)
-    (reported,) = of_type(driver, "peer_change")
-    assert [item.observer for item in (reported.observation, *reported.evidence)] == list(THREE)
-    assert not reported.is_derived
+    (event,) = of_type(driver, "peer_change")
+    assert [item.observer for item in (event.observation, *event.evidence)] == list(THREE)
+    assert not event.is_derived
     driver.frame("node1", "peer_change", change)  # the same member again: a new event
     assert len(of_type(driver, "peer_change")) == 2
 
@@ -149,17 +149,17 @@ def test_push_of_one_member_is_completed_by_another(addresses: tuple[str, str]) 
     for second, (node, address) in enumerate(zip(THREE, addresses, strict=False)):
         change = {"event_type": "added", "peer_id": "node4", "peer_address": address}
         driver.frame(node, "peer_change", change, timestamp=f"2026-11-23T08:00:0{second}Z")
-    (reported,) = of_type(driver, "peer_change")
-    assert reported.body == PeerChange("node4", "added", "node4:1")
-    assert reported.timestamp == "2026-11-23T08:00:00Z"
-    assert reported.is_pushed is True
+    (event,) = of_type(driver, "peer_change")
+    assert event.body == PeerChange("node4", "added", "node4:1")
+    assert event.timestamp == "2026-11-23T08:00:00Z"
+    assert event.is_pushed is True
 
 
 def test_missing_old_role_is_filled_in() -> None:
     driver = three_live()
     driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 2})
-    (reported,) = of_type(driver, "state_change")
-    assert reported.body == StateChange("Follower", "Candidate", 2)
+    (event,) = of_type(driver, "state_change")
+    assert event.body == StateChange("Follower", "Candidate", 2)
 
 
 def test_address_of_a_peer_change_is_filled_from_the_status() -> None:
@@ -167,26 +167,26 @@ def test_address_of_a_peer_change_is_filled_from_the_status() -> None:
     driver.frame("node1", "peer_change", {"event": "added", "peer_id": "node4", "address": ""})
     assert of_type(driver, "peer_change")[0].body == PeerChange("node4", "added", None, "added", None, "")
     driver.real_status("node1", "Leader", 5, members=(*THREE, "node4"))
-    (reported,) = of_type(driver, "peer_change")
-    assert isinstance(reported.body, PeerChange)
-    assert reported.body.peer_address == "node4:7000"
+    (event,) = of_type(driver, "peer_change")
+    assert isinstance(event.body, PeerChange)
+    assert event.body.peer_address == "node4:7000"
     driver.frame("node1", "peer_change", {"event": "removed", "peer_id": "node4", "address": ""})
-    removed = of_type(driver, "peer_change")[-1].body
-    assert isinstance(removed, PeerChange)
-    assert removed.peer_address == "node4:7000"
+    removal = of_type(driver, "peer_change")[-1].body
+    assert isinstance(removal, PeerChange)
+    assert removal.peer_address == "node4:7000"
 
 
 def test_inferred_peer_change_is_completed_by_the_push() -> None:
     driver = real()
     driver.real_status("node1", "Leader", 5, members=(*THREE, "node4"))
-    (derived,) = of_type(driver, "peer_change")
-    assert derived.is_derived
+    (inferred_event,) = of_type(driver, "peer_change")
+    assert inferred_event.is_derived
     driver.frame("node1", "peer_change", {"event": "added", "peer_id": "node4", "address": ""})
-    (reported,) = of_type(driver, "peer_change")
-    assert reported.completes is derived
-    assert isinstance(reported.body, PeerChange)
-    assert reported.is_derived is False
-    assert reported.body.peer_address == "node4:7000"
+    (event,) = of_type(driver, "peer_change")
+    assert event.completes is inferred_event
+    assert isinstance(event.body, PeerChange)
+    assert event.is_derived is False
+    assert event.body.peer_address == "node4:7000"
 
 
 def test_metric_changes_are_inferred_from_two_complete_sets() -> None:
@@ -195,11 +195,11 @@ def test_metric_changes_are_inferred_from_two_complete_sets() -> None:
     assert of_type(driver, "custom_metrics") == []  # the first set is not a change
     driver.wait(5)
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER | {"value": 2}, c=COUNTER))
-    (reported,) = of_type(driver, "custom_metrics")
-    assert isinstance(reported.body, CustomMetrics)
-    assert reported.body.metrics == {"a": Metric("counter", 2), "c": Metric("counter", 1)}
-    assert reported.body.removed == ("b",)
-    assert event_record(reported)["extra"] == {"removed": ["b"]}
+    (event,) = of_type(driver, "custom_metrics")
+    assert isinstance(event.body, CustomMetrics)
+    assert event.body.metrics == {"a": Metric("counter", 2), "c": Metric("counter", 1)}
+    assert event.body.removed == ("b",)
+    assert event_record(event)["extra"] == {"removed": ["b"]}
 
 
 def test_undecodable_metric_is_neither_removed_nor_added() -> None:
@@ -218,8 +218,8 @@ def test_pushed_metrics_are_not_inferred_again() -> None:
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
     driver.frame("node1", "custom_metrics", table(a=COUNTER, b=COUNTER))
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
-    (reported,) = of_type(driver, "custom_metrics")
-    assert not reported.is_derived
+    (event,) = of_type(driver, "custom_metrics")
+    assert not event.is_derived
 
 
 def test_pushed_metrics_complete_the_inferred_event() -> None:
@@ -227,9 +227,9 @@ def test_pushed_metrics_complete_the_inferred_event() -> None:
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
     driver.frame("node1", "custom_metrics", table(a=COUNTER, b=COUNTER))
-    (reported,) = of_type(driver, "custom_metrics")
-    assert reported.is_derived is False
-    assert reported.is_pushed is True
+    (event,) = of_type(driver, "custom_metrics")
+    assert event.is_derived is False
+    assert event.is_pushed is True
 
 
 def test_other_pushed_metrics_are_another_event() -> None:
@@ -237,28 +237,33 @@ def test_other_pushed_metrics_are_another_event() -> None:
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER))
     driver.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=COUNTER))
     driver.frame("node1", "custom_metrics", {"c": COUNTER})
-    assert [reported.is_derived for reported in of_type(driver, "custom_metrics")] == [True, False]
+    assert [event.is_derived for event in of_type(driver, "custom_metrics")] == [True, False]
 
 
 def test_snapshot_from_rest_is_inferred_once() -> None:
     driver = real()
     none_yet = {"has_snapshot": False, "latest_snapshot_index": 0}
-    taken = {"has_snapshot": True, "latest_snapshot_id": "5-90", "latest_snapshot_index": 90, "latest_snapshot_term": 5}
+    snapshot = {
+        "has_snapshot": True,
+        "latest_snapshot_id": "5-90",
+        "latest_snapshot_index": 90,
+        "latest_snapshot_term": 5,
+    }
     driver.real_status("node1", "Leader", 5, snapshot=none_yet)
     driver.wait(1)
-    driver.rest("node1", RestCall.SNAPSHOT, taken)
+    driver.rest("node1", RestCall.SNAPSHOT, snapshot)
     driver.wait(4)
-    driver.real_status("node1", "Leader", 5, snapshot=taken)
-    (reported,) = of_type(driver, "snapshot")
-    assert isinstance(reported.body, Snapshot)
-    assert reported.body.index == 90
-    assert reported.body.term == 5
-    assert reported.is_derived is True
-    assert reported.observation.source == "GET /admin/cluster/snapshot"
+    driver.real_status("node1", "Leader", 5, snapshot=snapshot)
+    (event,) = of_type(driver, "snapshot")
+    assert isinstance(event.body, Snapshot)
+    assert event.body.index == 90
+    assert event.body.term == 5
+    assert event.is_derived is True
+    assert event.observation.source == "GET /admin/cluster/snapshot"
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "wanted"),
+    ("before", "after", "expected"),
     [
         ({"current_uptime_ms": 90_000}, {"current_uptime_ms": 2_000}, ["node_restarted"]),
         (
@@ -275,13 +280,13 @@ def test_snapshot_from_rest_is_inferred_once() -> None:
     ],
 )
 def test_restarts_and_crashes_are_inferred_from_the_uptime(
-    before: dict[str, int], after: dict[str, int], wanted: list[str]
+    before: dict[str, int], after: dict[str, int], expected: list[str]
 ) -> None:
     driver = real()
     driver.real_status("node2", term=5, uptime_stats=before)
     driver.wait(5)
     events = driver.real_status("node2", term=5, uptime_stats=after)
-    assert types([event for event in events if event.node == "node2"]) == wanted
+    assert types([event for event in events if event.node == "node2"]) == expected
 
 
 def test_late_rest_response_is_not_a_restart() -> None:
@@ -295,25 +300,25 @@ def test_late_rest_response_is_not_a_restart() -> None:
 def test_completed_event_replaces_the_first_one_in_the_log() -> None:
     driver = real()
     log = EventLog(8)
-    (_status, derived, *rest) = driver.real_status("node2", "Candidate", 6)
-    log.extend((derived, *rest))
-    completed = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
+    (_status, inferred_event, *rest) = driver.real_status("node2", "Candidate", 6)
+    log.extend((inferred_event, *rest))
+    completions = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
     end = log.end
     revision = log.revision
-    log.extend(completed)
+    log.extend(completions)
     assert log.end == end
     assert log.revision == revision + 1
-    assert log[0] == completed[0]
+    assert log[0] == completions[0]
     assert log.select(EventFilter(types=frozenset({"state_change"})), 0) == [0]
 
 
 def test_completion_of_a_dropped_event_is_not_kept() -> None:
     driver = real()
-    (_status, _derived, *_rest) = driver.real_status("node2", "Candidate", 6)
-    completed = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
-    kept: list[Event] = []
-    keep(kept, completed)
+    (_status, _inferred_event, *_rest) = driver.real_status("node2", "Candidate", 6)
+    completions = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
+    retained_events: list[Event] = []
+    keep(retained_events, completions)
     log = EventLog(8)
-    assert kept == [*completed]
-    assert log.extend(completed) == [NOT_KEPT]
+    assert retained_events == [*completions]
+    assert log.extend(completions) == [NOT_KEPT]
     assert log.end == log.start

@@ -1,4 +1,4 @@
-"""Two gateways of one node: each change is one event, and a timeout needs both to be missing."""
+"""Tests for inferred events and timeouts when two gateways report the same node."""
 
 from typing import Any
 
@@ -35,9 +35,9 @@ def test_change_shown_by_two_gateways_is_one_event() -> None:
     driver.wait(1)
     assert types(driver.real_status("gw2", "Candidate", 2, node="node1", **AFTER)) == []
     driver.wait(1)
-    (_status, changed) = driver.real_status("gw1", "Follower", 2, node="node1", **AFTER)
-    assert changed.type == "state_change"
-    assert changed.after_ns == reported_ns
+    (_status, change) = driver.real_status("gw1", "Follower", 2, node="node1", **AFTER)
+    assert change.type == "state_change"
+    assert change.after_ns == reported_ns
 
 
 @pytest.mark.parametrize("part", AFTER)
@@ -56,8 +56,8 @@ def test_push_from_one_gateway_is_not_inferred_from_the_other() -> None:
     driver.wait(5)
     driver.frame("gw1", "custom_metrics", AFTER["custom_metrics"])
     driver.wait(1)
-    reported = BEFORE | {"custom_metrics": AFTER["custom_metrics"]}
-    assert types(driver.real_status("gw2", node="node1", **reported)) == []
+    fields = BEFORE | {"custom_metrics": AFTER["custom_metrics"]}
+    assert types(driver.real_status("gw2", node="node1", **fields)) == []
 
 
 def test_no_status_timeout_if_another_gateway_reports_the_node() -> None:

@@ -1,4 +1,4 @@
-"""What a server reports is limited in the fold, whatever its source."""
+"""Tests that the reducer sanitizes and limits reports from every source."""
 
 import json
 from collections.abc import Iterator
@@ -46,10 +46,17 @@ def texts(value: Any) -> Iterator[str]:
 
 
 def assert_safe(state: ClusterState) -> None:
-    shown = (state.members, state.nodes, state.health, state.open_incidents, state.role_spans, state.leaderships)
-    found = [*texts(shown), state.health.text]
-    assert any("x\\nHealthy" in text for text in found)
-    assert [text for text in found if not text.replace("\xa0", " ").isprintable()] == []
+    visible_state = (
+        state.members,
+        state.nodes,
+        state.health,
+        state.open_incidents,
+        state.role_spans,
+        state.leaderships,
+    )
+    visible_texts = [*texts(visible_state), state.health.text]
+    assert any("x\\nHealthy" in text for text in visible_texts)
+    assert [text for text in visible_texts if not text.replace("\xa0", " ").isprintable()] == []
 
 
 def test_names_from_etcd_cannot_forge_lines() -> None:
@@ -63,11 +70,11 @@ def test_names_from_etcd_cannot_forge_lines() -> None:
     assert "2" in cluster.state.members  # like any member without a usable name
 
 
-def test_names_from_helios_cannot_forge_lines_and_keep_their_history() -> None:
+def test_helios_names_are_sanitized_and_keep_history() -> None:
     state, _events = apply_observation(ClusterState(), connection_observation("g", 1, NS, ConnectionChange(Phase.LIVE)))
     status = {"node_id": FORGED, "state": "Leader", "term": 1, "leader": FORGED, "peers": [FORGED + "2"]}
-    added = {"peer_id": FORGED + "3", "event_type": "added", "peer_address": FORGED}
-    for second, (kind, data) in enumerate([("status", status), ("status", status), ("peer_change", added)], 2):
+    addition = {"peer_id": FORGED + "3", "event_type": "added", "peer_address": FORGED}
+    for second, (kind, data) in enumerate([("status", status), ("status", status), ("peer_change", addition)], 2):
         text = json.dumps({"type": kind, "data": data})
         state, events = apply_observation(state, Observation("g", 1, second * NS, Kind.FRAME, text))
         assert all(event.node.isprintable() for event in events)
@@ -81,7 +88,7 @@ def test_names_from_helios_cannot_forge_lines_and_keep_their_history() -> None:
 
 
 @pytest.mark.parametrize("hostile", ["$(reboot)", "`reboot`", "a;reboot", "a'$(reboot)'", "a reboot"])
-def test_hostile_names_from_etcd_are_in_no_command_of_advice(hostile: str) -> None:
+def test_malicious_etcd_names_stay_out_of_commands(hostile: str) -> None:
     cluster = idle_cluster(2)
     cluster.members["b"].list_entry = {"ID": hostile, "clientURLs": [f"http://{hostile}:1"]}
     cluster.change("b", responds=False)
@@ -91,7 +98,7 @@ def test_hostile_names_from_etcd_are_in_no_command_of_advice(hostile: str) -> No
     assert [command for command in commands if "reboot" in command] == []
 
 
-def test_member_that_advertises_a_wildcard_has_the_host_of_its_peer_url() -> None:
+def test_wildcard_address_falls_back_to_peer_host() -> None:
     cluster = idle_cluster(2)
     cluster.members["b"].list_entry = {"clientURLs": ["http://0.0.0.0:2379"], "peerURLs": ["http://192.0.2.2:2380"]}
     cluster.change("b", responds=False)

@@ -1,4 +1,4 @@
-"""A subscription that is turned off is not lost data."""
+"""Tests that unsubscribing is not reported as data loss."""
 
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns, off_spans
 from helios_desktop.core.model.event import summary

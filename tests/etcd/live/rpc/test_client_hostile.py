@@ -1,4 +1,4 @@
-"""A hostile member over gRPC: each call ends with a `CallError`, and nothing else happens.
+"""Tests that a malicious gRPC member can cause nothing worse than a `CallError`.
 
 `tests.tools attack-recorder` measures what the same attacks cost.
 """
@@ -42,11 +42,11 @@ async def client_of(respond: Respond) -> AsyncIterator[EtcdClient]:
 
 async def failure_of(respond: Respond, call: Call = Call.STATUS, timeout_s: float = 60) -> Failure:
     """Return why a call fails, after checking that the next one works."""
-    async with client_of(lambda asked: honest(asked) if asked.number else respond(asked)) as client:
-        with pytest.raises(CallError) as raised:
+    async with client_of(lambda request: honest(request) if request.number else respond(request)) as client:
+        with pytest.raises(CallError) as exc_info:
             await client.read(call, timeout_s)
         assert await client.read(call, 60)
-    return raised.value.failure
+    return exc_info.value.failure
 
 
 @pytest.mark.slow
@@ -77,8 +77,8 @@ async def test_too_many_members_are_named_as_the_cause(attack: str) -> None:
 async def test_largest_member_list_arrives_in_pieces_of_any_size(size: int) -> None:
     members = [{"ID": n, "name": "x" * (size // 200), "peerURLs": ["http://a:1"] * 2} for n in range(1, 101)]
 
-    def respond(asked: Asked) -> Iterable[bytes]:
-        (data,) = hostile.message(asked, hostile.encoded(asked, members=members))
+    def respond(request: Asked) -> Iterable[bytes]:
+        (data,) = hostile.message(request, hostile.encoded(request, members=members))
         return (data[at : at + size] for at in range(0, len(data), size))
 
     async with client_of(respond) as client:
@@ -86,10 +86,10 @@ async def test_largest_member_list_arrives_in_pieces_of_any_size(size: int) -> N
 
 
 async def test_endless_token_is_rejected() -> None:
-    def respond(asked: Asked) -> list[bytes]:
-        if asked.path == Call.LOGIN.value:
-            return hostile.message(asked, b"\x12\x88\x27" + b"x" * 5_000)
-        return hostile.error(asked, "3", "user name is empty")
+    def respond(request: Asked) -> list[bytes]:
+        if request.path == Call.LOGIN.value:
+            return hostile.message(request, b"\x12\x88\x27" + b"x" * 5_000)
+        return hostile.error(request, "3", "user name is empty")
 
     async with client_of(respond) as client:
         with pytest.raises(CallError, match="no valid token"):
@@ -124,13 +124,15 @@ async def test_fuzzed_response_is_returned_or_is_a_call_error(
     call: Call, before: list[bytes], changes: list[tuple[int, int, bytes]], is_in_message: bool
 ) -> None:
     def spoiled(data: bytes) -> bytes:
-        for at, removed, added in changes:
-            data = data[: at % len(data)] + added + data[at % len(data) + removed :]
+        for at, removed_count, inserted_bytes in changes:
+            data = data[: at % len(data)] + inserted_bytes + data[at % len(data) + removed_count :]
         return data
 
-    def respond(asked: Asked) -> Iterable[bytes]:
+    def respond(request: Asked) -> Iterable[bytes]:
         data = (
-            hostile.message(asked, spoiled(hostile.encoded(asked)))[0] if is_in_message else spoiled(honest(asked)[0])
+            hostile.message(request, spoiled(hostile.encoded(request)))[0]
+            if is_in_message
+            else spoiled(honest(request)[0])
         )
         yield b"".join(before) + data
         yield hostile.PAUSE

@@ -1,4 +1,4 @@
-"""Different revisions at the same applied index, and the alarm. Hashes are tested with the data comparison."""
+"""Tests for revision mismatches and the corruption alarm. The data comparison tests cover hashes."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Large reads, and what sends as many bytes."""
+"""Tests for distinguishing large reads from other heavy traffic."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Watchers that pile up. The lab has a fast leak."""
+"""Tests for detecting watcher leaks. The lab recordings cover fast leaks."""
 
 from helios_desktop.core.model.formatting import MB
 from tests.support.etcd.fake_cluster import FakeEtcdCluster

@@ -1,4 +1,4 @@
-"""A member that applies entries in long steps is overloaded, and not stuck."""
+"""Tests that a member that applies entries in slow batches is reported as overloaded, not stuck."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("step", "cause"), [(3, "overload"), (-3, "not_applying")])
-def test_member_that_applies_again_is_overloaded_unless_it_catches_up(step: int, cause: str) -> None:
+def test_resumed_apply_is_overload_unless_caught_up(step: int, cause: str) -> None:
     cluster = FakeEtcdCluster()
     cluster.change("c", applies=False)
     cluster.run(8)

@@ -1,4 +1,4 @@
-"""Entries are applied more slowly than they are committed."""
+"""Tests for detecting members that apply entries more slowly than they commit them."""
 
 import pytest
 
@@ -6,11 +6,11 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("sync_ms", "cause"), [(2, "overload"), (400, "slow_disk")])
-def test_member_that_is_behind_is_overloaded_only_with_a_fast_disk(sync_ms: float, cause: str) -> None:
+def test_apply_lag_is_overload_only_with_fast_disk(sync_ms: float, cause: str) -> None:
     cluster = FakeEtcdCluster(1)
     cluster.change("a", sync_ms=sync_ms)
-    for unapplied in range(4, 32, 4):
-        cluster.change("a", unapplied=unapplied)
+    for backlog in range(4, 32, 4):
+        cluster.change("a", unapplied=backlog)
         cluster.run(1)
     assert cluster.found == [(cause, "a")]
 

@@ -1,4 +1,4 @@
-"""Members with different versions."""
+"""Tests for detecting mixed etcd versions."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def test_older_members_are_named_an_hour_after_the_last_restart(version: str, le
     assert cluster.findings == [("mixed_versions", "ac", True)]
 
 
-def test_it_is_not_resolved_while_the_member_that_differs_is_down() -> None:
+def test_unresolved_while_mismatched_member_is_down() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", version="3.6.4")
     cluster.run(5)

@@ -1,4 +1,4 @@
-"""Links between members that run and take part."""
+"""Tests for detecting broken links between otherwise healthy members."""
 
 import pytest
 
@@ -23,7 +23,7 @@ def test_followers_that_are_cut_from_each_other_are_named() -> None:
     assert cluster.findings == [("broken_link", "bc", True)]
 
 
-def test_links_to_a_partitioned_member_are_not_counted_even_after_it_is_back() -> None:
+def test_partitioned_member_links_ignored_after_recovery() -> None:
     cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", cut="ac", leader="", syncs=0, commits=False)
     cluster.run(20)
@@ -32,7 +32,7 @@ def test_links_to_a_partitioned_member_are_not_counted_even_after_it_is_back() -
     assert cluster.findings == [("partitioned", "b", True)]
 
 
-def test_links_that_return_later_than_their_member_are_no_second_incident() -> None:
+def test_late_link_recovery_is_not_second_incident() -> None:
     cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", cut="ac", leader="", syncs=0, commits=False)
     cluster.run(20)
@@ -43,7 +43,7 @@ def test_links_that_return_later_than_their_member_are_no_second_incident() -> N
     assert cluster.found == [("broken_link", "bc")]
 
 
-def test_link_that_is_missed_before_its_member_is_no_broken_link() -> None:
+def test_link_loss_before_member_loss_is_not_broken_link() -> None:
     cluster = FakeEtcdCluster(calm_s=20)
     cluster.change("b", cut="ac")
     cluster.run(2)
@@ -53,7 +53,7 @@ def test_link_that_is_missed_before_its_member_is_no_broken_link() -> None:
         cluster.run(1)
 
 
-def test_member_that_all_failing_links_have_in_common_is_named_alone() -> None:
+def test_only_common_member_of_failing_links_is_named() -> None:
     cluster = FakeEtcdCluster(size=5, calm_s=20)
     cluster.change("b", cut="cd")
     cluster.run(14)
@@ -89,7 +89,7 @@ def test_full_count_of_links_does_not_shorten_the_two_minutes() -> None:
     assert cluster.found == [("broken_link", "")]
 
 
-def test_link_that_was_broken_before_is_not_blamed_on_the_member_that_came_back() -> None:
+def test_old_broken_link_not_blamed_on_recovered_member() -> None:
     cluster = FakeEtcdCluster(5, calm_s=20)
     cluster.change("d", cut="e")
     cluster.run(12)

@@ -1,4 +1,4 @@
-"""Long round trips, as the members publish them: a moving average every 30 s."""
+"""Tests for detecting slow links from the round-trip average that members publish every 30 s."""
 
 import pytest
 
@@ -30,14 +30,14 @@ def test_slow_link_between_followers_is_a_note() -> None:
     assert cluster.state.health.level == Health.HEALTHY
 
 
-def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link() -> None:
+def test_average_warm_up_is_not_slow_link() -> None:
     cluster = publishing("abc", 25, 130, 175, 190)
     assert cluster.findings == []
     assert cluster.state.health.level == Health.HEALTHY
 
 
 @pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])
-def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster(calm_s: int, is_over: bool) -> None:
+def test_initial_rtt_explains_only_always_slow_writes(calm_s: int, is_over: bool) -> None:
     cluster = FakeEtcdCluster(calm_s=calm_s)
     cluster.load.per_second = 10
     cluster.change("abc", pending=2)
@@ -47,7 +47,7 @@ def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster
     assert cluster.findings == [("slow_replication", "", is_over)]
 
 
-def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> None:
+def test_delay_ends_when_writes_return_to_baseline_rtt() -> None:
     cluster = publishing("abc", 300)
     cluster.change("abc", pending=3)
     cluster.run(10)
@@ -64,7 +64,7 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
         pytest.param("a", (1, 600, 610, 620), id="only one end measures it"),
     ],
 )
-def test_what_only_looks_like_a_slow_link(names: str, values_ms: tuple[float, ...]) -> None:
+def test_slow_link_false_positives(names: str, values_ms: tuple[float, ...]) -> None:
     assert publishing(names, *values_ms).findings == []
 
 

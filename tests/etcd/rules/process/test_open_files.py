@@ -1,11 +1,11 @@
-"""A member that runs out of open files."""
+"""Tests for detecting file descriptor exhaustion."""
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
-def test_open_files_are_a_note_until_only_the_reserved_ones_are_left() -> None:
+def test_open_files_are_note_until_reserve_is_reached() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", measured={"open_files": 830, "max_open_files": 1_024})
     cluster.run(4)
@@ -19,16 +19,16 @@ def test_open_files_are_a_note_until_only_the_reserved_ones_are_left() -> None:
     assert cluster.findings == [("open_files", "b", True)]
 
 
-def test_it_is_not_resolved_while_the_member_cannot_count_its_files() -> None:
+def test_unresolved_while_file_count_is_missing() -> None:
     cluster = FakeEtcdCluster()
-    for measured in ({"open_files": 1_020, "max_open_files": 1_024}, {"max_open_files": 1_024}):
-        cluster.change("b", measured=measured)
+    for metrics in ({"open_files": 1_020, "max_open_files": 1_024}, {"max_open_files": 1_024}):
+        cluster.change("b", measured=metrics)
         cluster.run(10)
     assert cluster.findings == [("open_files", "b", False)]
     assert cluster.state.health.level == Health.UNKNOWN
 
 
-def test_cluster_is_not_called_healthy_while_a_member_without_metrics_serves_no_new_connection() -> None:
+def test_not_healthy_if_member_serves_no_new_connections() -> None:
     cluster = FakeEtcdCluster()
     cluster.fail("b", Cause.NO_RESPONSE)
     cluster.change("b", responds=True)  # to its peers

@@ -1,4 +1,4 @@
-"""A process that responds late to everything."""
+"""Tests for detecting starved processes, which respond slowly to every request."""
 
 import re
 
@@ -19,7 +19,7 @@ def test_starved_leader_is_not_blamed_on_its_disk() -> None:
     assert cluster.findings == [("starved", "a", True)]
 
 
-def test_one_late_response_is_nothing() -> None:
+def test_single_late_response_is_ignored() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("a", took_ms=400)
     cluster.run(1)
@@ -41,5 +41,8 @@ def test_lossy_link_of_the_monitor_blames_no_member(*, is_tunnel: bool) -> None:
     run = read_run(RECORDINGS / f"monitor-behind-lossy-link{SUFFIX}")
     # Through a tunnel or a proxy, a handshake does not show the link's round trip.
     connect = r'"connect_ms":0.3' if is_tunnel else r"\g<0>"
-    seen = (replace(read, text=re.sub(r'"connect_ms":[\d.]+', connect, read.text)) for read in run.product)
-    assert not [row.text for row in replay(seen, run.truth.zero_ns) if row.findings]
+    observations = (
+        replace(observation, text=re.sub(r'"connect_ms":[\d.]+', connect, observation.text))
+        for observation in run.product
+    )
+    assert not [row.text for row in replay(observations, run.truth.zero_ns) if row.findings]

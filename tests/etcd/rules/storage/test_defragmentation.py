@@ -1,4 +1,4 @@
-"""A defragmentation is planned work."""
+"""Tests that defragmentation is reported as planned maintenance."""
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability
@@ -15,7 +15,7 @@ def test_member_that_is_defragmented_is_not_lost() -> None:
     assert health.tolerance == 1
 
 
-def test_defragmentation_is_a_calm_line_although_nothing_is_applied() -> None:
+def test_defragmentation_is_benign_despite_apply_stall() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", is_defragmenting=True, applies=False)
     cluster.run(10)

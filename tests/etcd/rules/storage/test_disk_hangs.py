@@ -1,4 +1,4 @@
-"""A member that has work, and neither syncs nor sends."""
+"""Tests for detecting hung disks, where a member has pending work but neither syncs nor sends."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def test_idle_member_does_not_hang(size: int) -> None:
     assert cluster.findings == []
 
 
-def test_single_member_is_not_well_again_because_its_clients_gave_up() -> None:
+def test_clients_giving_up_is_not_single_member_recovery() -> None:
     cluster = FakeEtcdCluster(1)
     cluster.change("a", syncs=0, commits=False, pending=3)
     cluster.run(8)
@@ -46,7 +46,7 @@ def test_member_that_is_cut_off_does_not_hang() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("pending", [0, 3])
 @pytest.mark.parametrize("cause", [Cause.REFUSED, Cause.TIMEOUT])
-def test_followers_that_wait_for_a_long_election_timeout_do_not_hang(cause: Cause, pending: int) -> None:
+def test_long_election_timeout_is_not_disk_hang(cause: Cause, pending: int) -> None:
     cluster = FakeEtcdCluster()
     cluster.change("bc", syncs=0, sends=False, commits=False, pending=pending)
     cluster.run(2)  # the last heartbeats arrive

@@ -1,4 +1,4 @@
-"""A database that is nearly full."""
+"""Tests for detecting a nearly full database."""
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health
@@ -34,7 +34,7 @@ def test_database_that_gets_full_has_not_recovered() -> None:
     assert cluster.findings == [("low_space", "", False), ("no_space", "", False)]
 
 
-def test_database_that_is_filled_at_once_has_one_critical_incident() -> None:
+def test_sudden_fill_is_one_critical_incident() -> None:
     cluster = FakeEtcdCluster(1)
     cluster.change("a", size=QUOTA - 1_000)
     cluster.run(8)

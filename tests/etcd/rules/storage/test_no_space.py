@@ -1,4 +1,4 @@
-"""The alarm for lack of space."""
+"""Tests for the NOSPACE alarm."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from tests.support.etcd.fake_cluster import QUOTA, FakeEtcdCluster
 
 
 @pytest.mark.parametrize(("size", "detail"), [(QUOTA, "full database"), (1_000_000, "space alarm")])
-def test_alarm_is_critical_until_it_is_disarmed_but_a_small_database_is_not_full(size: int, detail: str) -> None:
+def test_alarm_critical_until_disarmed_even_if_not_full(size: int, detail: str) -> None:
     cluster = FakeEtcdCluster()
     cluster.change("abc", errors=("memberID:2 alarm:NOSPACE ",), size=size)
     cluster.run(6)

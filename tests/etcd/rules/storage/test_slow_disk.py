@@ -1,4 +1,4 @@
-"""Slow writes to the disk, in captures of a real cluster and in made-up ones."""
+"""Tests for detecting slow disks, using real captures and synthetic data."""
 
 import pytest
 
@@ -82,9 +82,9 @@ def test_repeated_hiccups_of_all_disks_are_no_incident(period_s: int) -> None:
     assert cluster.incidents == []
 
 
-@pytest.mark.parametrize(("sync_ms", "found"), [(25, []), (70, [("slow_disk", "b")])])
-def test_steady_latency_is_slow_only_far_above_that_of_cloud_disks(sync_ms: int, found: list[tuple[str, str]]) -> None:
+@pytest.mark.parametrize(("sync_ms", "expected"), [(25, []), (70, [("slow_disk", "b")])])
+def test_steady_latency_threshold_allows_cloud_disks(sync_ms: int, expected: list[tuple[str, str]]) -> None:
     cluster = FakeEtcdCluster()
     cluster.change("b", sync_ms=sync_ms)
     cluster.run(8)
-    assert cluster.found == found
+    assert cluster.found == expected

@@ -1,4 +1,4 @@
-"""What fills a database, and when it is full. The recordings of the lab have the fast cases."""
+"""Tests for diagnosing and forecasting database growth. The lab recordings cover fast growth."""
 
 from collections.abc import Callable
 
@@ -23,17 +23,17 @@ def after(course: Course, minutes: int, step_s: int = 20) -> FakeEtcdCluster:
     for second in range(0, 60 * minutes, step_s):
         megabytes, keys, history_s = course(second)
         size = max(size, round(megabytes * MB))
-        compacted = 0 if history_s is None else cluster.load.index - WRITES_PER_S * history_s
+        compact_revision = 0 if history_s is None else cluster.load.index - WRITES_PER_S * history_s
         cluster.change(
-            "a", used=round(megabytes * MB), size=size, measured={"keys": keys, "compact_revision": compacted}
+            "a", used=round(megabytes * MB), size=size, measured={"keys": keys, "compact_revision": compact_revision}
         )
         cluster.hurry(step_s)
     return cluster
 
 
 def actions(cluster: FakeEtcdCluster) -> list[str]:
-    found = " ".join(step.what for step in steps(cluster.incidents[-1], cluster.state, str)).lower().split()
-    return [word for word in found if word in ("delete", "compact", "defragment", "disarm")]
+    advice_words = " ".join(step.what for step in steps(cluster.incidents[-1], cluster.state, str)).lower().split()
+    return [word for word in advice_words if word in ("delete", "compact", "defragment", "disarm")]
 
 
 @pytest.mark.parametrize(
@@ -44,7 +44,7 @@ def actions(cluster: FakeEtcdCluster) -> list[str]:
         (lambda at: (400 + at / 6 + at % 300 / 2, 50_000, 300 + at % 300), "filling_up"),
     ],
 )
-def test_database_that_is_full_within_hours_has_one_incident_with_its_cause(course: Course, cause: str) -> None:
+def test_filling_within_hours_is_one_incident_with_cause(course: Course, cause: str) -> None:
     cluster = after(course, 32 if cause == "filling_up" else 17)
     assert cluster.findings == [(cause, "", False)]
     assert "will be full in 2\xa0h" in cluster.state.health.findings[0].text
@@ -76,14 +76,14 @@ def test_harmless_growth_is_no_incident(course: Course) -> None:
 def test_advice_for_a_full_database_fits_what_fills_it(keys: int, used: int, expected: list[str]) -> None:
     cluster = FakeEtcdCluster(1, calm_s=0)
     cluster.load.index = 100_000
-    measured = {"keys": keys, "compact_revision": 0}
-    cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",), size=QUOTA, used=used, measured=measured)
+    metrics = {"keys": keys, "compact_revision": 0}
+    cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",), size=QUOTA, used=used, measured=metrics)
     cluster.run(10)
     assert cluster.findings == [("no_space", "", False)]
     assert actions(cluster) == expected
 
 
-def test_cause_that_is_found_later_is_that_of_the_same_incident() -> None:
+def test_later_diagnosis_updates_same_incident() -> None:
     def course(at: int) -> tuple[float, int, int]:
         return 1_650 + 2 * max(0, at - 10), 50_000 + WRITES_PER_S * max(0, at - 10), 300
 

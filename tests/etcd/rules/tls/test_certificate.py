@@ -1,10 +1,10 @@
-"""Certificates that expire soon."""
+"""Tests for certificate expiry warnings."""
 
 from helios_desktop.core.model.event_types import Severity
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
-def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() -> None:
+def test_expiry_warns_at_month_and_is_urgent_at_week() -> None:
     cluster = FakeEtcdCluster()
     severities = []
     for days in (40, 20, 5):
@@ -15,7 +15,7 @@ def test_certificate_is_a_warning_a_month_and_urgent_a_week_before_it_expires() 
     assert cluster.state.health.headline == "b needs a new certificate (5\xa0d left)"
 
 
-def test_incident_lasts_until_each_member_has_presented_a_new_certificate() -> None:
+def test_incident_open_until_all_certificates_renewed() -> None:
     cluster = FakeEtcdCluster()
     cluster.present_certificate("b", 20)
     cluster.run(3)

@@ -1,4 +1,4 @@
-"""Leadership that changes again and again."""
+"""Tests for detecting leadership flapping."""
 
 import pytest
 
@@ -20,7 +20,7 @@ def test_elections_are_one_incident_with_their_count() -> None:
 
 
 @pytest.mark.parametrize(("size", "restarted"), [(1, ""), (1, "a"), (2, "b"), (3, "a"), (3, "bc")])
-def test_elections_that_restarts_explain_are_stable_also_when_the_leader_stops(size: int, restarted: str) -> None:
+def test_elections_caused_by_restarts_are_not_flapping(size: int, restarted: str) -> None:
     cluster = FakeEtcdCluster(size)
     for term in range(3, 7):
         cluster.change(restarted, started_s=10 * (term - 2))

@@ -1,4 +1,4 @@
-"""Two leaders at once."""
+"""Tests for detecting split brain."""
 
 from helios_desktop.core.model.health import Health
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
@@ -12,7 +12,7 @@ def test_two_leaders_of_one_term() -> None:
     assert cluster.found[0] == ("split_brain", "ac")
 
 
-def test_forced_cluster_beside_the_old_one_is_a_split_brain_and_not_different_data() -> None:
+def test_forced_cluster_is_split_brain_not_divergence() -> None:
     cluster = FakeEtcdCluster()
     cluster.change("c", leader="c", term=3, listed="c", cut="ab", missing_revisions=4)
     cluster.run(12)

@@ -1,4 +1,4 @@
-"""A member commits, but applies nothing."""
+"""Tests for detecting members that commit entries without applying them."""
 
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 

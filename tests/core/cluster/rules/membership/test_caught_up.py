@@ -1,4 +1,4 @@
-"""A learner that can be promoted."""
+"""Tests for detecting learners that are ready for promotion."""
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health

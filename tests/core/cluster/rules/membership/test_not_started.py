@@ -1,4 +1,4 @@
-"""A member that was added, and never runs."""
+"""Tests for detecting members that were added but never started."""
 
 from helios_desktop.core.model.health import Health
 from tests.support.etcd.fake_cluster import FakeEtcdCluster

@@ -1,4 +1,4 @@
-"""An address that belongs to another cluster."""
+"""Tests for detecting addresses that belong to another cluster."""
 
 import pytest
 
@@ -24,7 +24,7 @@ def test_address_of_another_cluster_is_ignored_and_named() -> None:
 
 
 @pytest.mark.parametrize("is_connected", [False, True])
-def test_member_without_a_status_yet_decides_the_cluster_while_it_is_connected(*, is_connected: bool) -> None:
+def test_connected_member_without_status_decides_cluster(*, is_connected: bool) -> None:
     cluster = FakeEtcdCluster(2, calm_s=0)
     for number, name in enumerate("ab", 1):
         header = {"member_id": str(number), "cluster_id": str(number)}

@@ -1,4 +1,4 @@
-"""Followers that lose their leader for a moment."""
+"""Tests for detecting followers that briefly lose their leader."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""A member that is restarted again and again."""
+"""Tests for detecting crash loops."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("ran_s", "is_loop"), [(20, True), (200, False)])
-def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int, is_loop: bool) -> None:
+def test_restarts_are_probable_loop_unless_member_stays_up(ran_s: int, is_loop: bool) -> None:
     cluster = FakeEtcdCluster()
     began_ns = cluster.now_ns - 10 * NS
     for seconds in (10, ran_s, 10):
@@ -18,7 +18,7 @@ def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int,
 
 
 @pytest.mark.parametrize(("turns", "looping"), [("a b c", ""), ("a b c a", ""), ("abc abc", ""), ("a b c a b", "ab")])
-def test_repeated_restarts_in_turn_are_a_loop_but_a_rolling_restart_is_not(turns: str, looping: str) -> None:
+def test_alternating_crashes_differ_from_rolling_restart(turns: str, looping: str) -> None:
     cluster = FakeEtcdCluster()
     for turn, names in enumerate(turns.split(), 1):
         cluster.change(names, started_s=10 * turn)

@@ -1,4 +1,4 @@
-"""Members that refuse connections, do not respond, or cannot be reached at all."""
+"""Tests for detecting stopped, unresponsive and unreachable members."""
 
 import pytest
 
@@ -18,7 +18,7 @@ def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str)
     assert [(incident.main.cause_text, incident.nodes) for incident in cluster.incidents] == [(cause, ("c",))]
 
 
-def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
+def test_recovery_without_restart_infers_no_cause() -> None:
     cluster = FakeEtcdCluster()
     cluster.fail("c", Cause.TIMEOUT)
     cluster.run(15)
@@ -27,7 +27,7 @@ def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
     assert [incident.main.cause_text for incident in cluster.incidents] == ["unreachable"]
 
 
-def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
+def test_all_members_refusing_is_critical() -> None:
     cluster = FakeEtcdCluster()
     for name in "abc":
         cluster.fail(name)
