@@ -54,7 +54,7 @@ async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pyt
         await until(lambda: cluster.health.level is Health.DEGRADED)
 
 
-async def test_program_is_asked_for_what_is_missing(nodes: Nodes) -> None:
+async def test_missing_input_is_requested(nodes: Nodes) -> None:
     async def ask(question: api.Question) -> str | None:
         return "admin123" if "admin" in question.text else None
 
@@ -82,7 +82,7 @@ async def test_events_end_with_the_connection(nodes: Nodes) -> None:
         assert [incident async for incident in incidents] == []
 
 
-async def test_error_says_what_to_do() -> None:
+async def test_error_includes_advice() -> None:
     with pytest.raises(ConnectError, match="running"):
         async with connect("http://127.0.0.1:9", token="t"):
             pass
@@ -96,11 +96,11 @@ async def test_incomplete_login_names_the_parameters(username: str, password: st
 
 
 @pytest.mark.slow
-async def test_program_of_the_docs_runs(nodes: Nodes, tmp_path: Path) -> None:
-    found = re.search(r"```python\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
-    assert found is not None
+async def test_docs_example_runs(nodes: Nodes, tmp_path: Path) -> None:
+    match = re.search(r"```python\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
+    assert match is not None
     program = tmp_path / "cluster_manager.py"
-    program.write_text(found[1].replace("localhost:8080", nodes.addresses))
+    program.write_text(match[1].replace("localhost:8080", nodes.addresses))
     running = await asyncio.create_subprocess_exec(sys.executable, "-u", program, stdout=asyncio.subprocess.PIPE)
     assert running.stdout is not None
     try:
@@ -113,12 +113,12 @@ async def test_program_of_the_docs_runs(nodes: Nodes, tmp_path: Path) -> None:
         await running.wait()
 
 
-def test_page_describes_what_is_public() -> None:
+def test_docs_cover_public_api() -> None:
     table = PAGE.read_text("utf-8").partition("## Reference")[2].partition("\n## ")[0]
-    described = {re.split(r"[.(]", name)[0] for name in re.findall(r"^\| `([^`]+)`", table, re.MULTILINE)}
-    mentioned = set(re.findall(r"`([A-Z]\w+)`", table + PAGE.read_text("utf-8")))
-    assert described <= set(api.__all__)
-    assert set(api.__all__) <= described | mentioned
+    documented_names = {re.split(r"[.(]", name)[0] for name in re.findall(r"^\| `([^`]+)`", table, re.MULTILINE)}
+    mentioned_names = set(re.findall(r"`([A-Z]\w+)`", table + PAGE.read_text("utf-8")))
+    assert documented_names <= set(api.__all__)
+    assert set(api.__all__) <= documented_names | mentioned_names
     for name, fields in re.findall(r"^\| `([A-Z]\w+)` \| (.*) \|$", table, re.MULTILINE):
         public = getattr(api, name)
         for field in re.findall(r"`([a-z_]+)(?:\(\))?`", fields):

@@ -1,4 +1,4 @@
-"""In the whole program, only one function can call etcd, and only the methods of one closed list.
+"""Only one function calls etcd, and it is restricted to an allowlist of read-only methods.
 
 `tests/e2e/etcd/test_read_only.py` checks that against the counters of a real etcd.
 """
@@ -53,10 +53,10 @@ def test_only_http_request_to_etcd_is_for_its_metrics() -> None:
     assert {
         name for name in files_with(r"(import|from) (aiohttp|h11)|HttpClient|urlopen") if name.startswith(ETCD)
     } == {f"{ETCD}/scraper.py"}
-    sent = calls_of(SOURCES[f"{ETCD}/scraper.py"], "Request")
-    assert sent == ["h11.Request(method='GET', target='/metrics', headers=request_headers)"]
+    requests = calls_of(SOURCES[f"{ETCD}/scraper.py"], "Request")
+    assert requests == ["h11.Request(method='GET', target='/metrics', headers=request_headers)"]
     assert files_with(r"/v[23]/") == {f"{ETCD}/responses.py"}  # the names of observations
 
 
-def test_planted_call_is_found() -> None:
+def test_checker_detects_http_write() -> None:
     assert calls_of("async def put(http): await http.post('/v3/kv/put')", "post") == ["http.post('/v3/kv/put')"]

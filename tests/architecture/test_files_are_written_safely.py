@@ -1,4 +1,4 @@
-"""A file is written with `AtomicFile`, so that a failure destroys no earlier one. ruff bans what can be imported."""
+"""Files are written with `AtomicFile`, so a failure leaves the old file intact. Ruff bans importable alternatives."""
 
 import ast
 import re
@@ -44,7 +44,7 @@ def direct_writes(source: str) -> set[str]:
         for node in parents
         if isinstance(node, ast.Assign) and ast.unparse(node.value) == "QBuffer()"
     }
-    found = set()
+    violations = set()
     for node, parent in parents.items():
         if (isinstance(node, ast.Attribute) and node.attr in WRITERS) or (
             isinstance(node, ast.Call) and _writes(node, buffers)
@@ -52,8 +52,8 @@ def direct_writes(source: str) -> set[str]:
             scope = parent
             while not isinstance(scope, ast.FunctionDef | ast.AsyncFunctionDef | ast.Module):
                 scope = parents[scope]
-            found.add(getattr(scope, "name", "<module>"))
-    return found
+            violations.add(getattr(scope, "name", "<module>"))
+    return violations
 
 
 def _writes(call: ast.Call, buffers: set[str]) -> bool:
@@ -72,13 +72,13 @@ def _writes(call: ast.Call, buffers: set[str]) -> bool:
 
 @pytest.mark.slow
 def test_no_file_is_written_directly() -> None:
-    found = [
+    violations = [
         f"{path.relative_to(ROOT).as_posix()}: {function}"
         for path in SOURCES
         if re.search(r"open|write|save|export|File", text := path.read_text("utf-8"), re.IGNORECASE)
         for function in direct_writes(text)
     ]
-    assert sorted(found) == sorted(ALLOWED)
+    assert sorted(violations) == sorted(ALLOWED)
 
 
 @pytest.mark.parametrize(

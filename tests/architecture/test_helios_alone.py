@@ -1,4 +1,4 @@
-"""The Helios monitor needs neither etcd nor the recorder: a copy of the project without them still does its work."""
+"""The Helios monitor works in a copy of the project without etcd support and the recorder."""
 
 import os
 import re
@@ -29,13 +29,13 @@ def copy_without_parts(copy: Path) -> None:
         shutil.rmtree(copy / part)
     for name, mark in REGISTRATIONS.items():
         lines = (copy / name).read_text("utf-8").splitlines(keepends=True)
-        kept = [line for line in lines if not re.search(mark, line)]
-        assert 0 < len(lines) - len(kept) <= MAX_LINES
-        (copy / name).write_text("".join(kept), "utf-8")
+        kept_lines = [line for line in lines if not re.search(mark, line)]
+        assert 0 < len(lines) - len(kept_lines) <= MAX_LINES
+        (copy / name).write_text("".join(kept_lines), "utf-8")
 
 
 @needs_qt
-def test_launch_demo_connect_and_export_work_without_etcd_and_the_recorder(tmp_path: Path) -> None:
+def test_app_works_without_etcd_and_recorder(tmp_path: Path) -> None:
     copy_without_parts(tmp_path)
     paths = os.pathsep.join(str(tmp_path / folder) for folder in (".", "server", "resources"))
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "COV_"))}
@@ -49,8 +49,8 @@ def test_launch_demo_connect_and_export_work_without_etcd_and_the_recorder(tmp_p
     for package in ("helios_desktop.etcd", "helios_desktop.service.recorder"):
         assert "ModuleNotFoundError" in run("-c", f"import {package}").stderr
     for program in (("helios_desktop", "--help"), ("helios_desktop.service", "--check-config")):
-        started = run("-m", *program)
-        assert started.returncode == 0, started.stderr
-    tested = run("-m", "pytest", "-q", "-x", "tests/test_acceptance.py")
-    assert tested.returncode == 0, tested.stdout
-    assert "skipped" not in tested.stdout
+        app_run = run("-m", *program)
+        assert app_run.returncode == 0, app_run.stderr
+    test_run = run("-m", "pytest", "-q", "-x", "tests/test_acceptance.py")
+    assert test_run.returncode == 0, test_run.stdout
+    assert "skipped" not in test_run.stdout

@@ -1,4 +1,4 @@
-"""No file imports a test module, and what is shared does not depend on the tests of one part."""
+"""Test modules are never imported, and shared test code imports only shared code."""
 
 import ast
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""The pytest plugins of this project: which tier a test is in, when it runs twice, and when it is skipped."""
+"""The project's pytest plugins: tier selection, reruns and skips."""
 
 from pathlib import Path
 
@@ -118,7 +118,7 @@ def project(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytes
 
 
 @pytest.mark.parametrize(("workers", "ci"), [(0, ""), (2, "true")])
-def test_starved_failure_runs_once_more_and_then_counts(
+def test_starved_failure_is_retried_once(
     project: pytest.Pytester, monkeypatch: pytest.MonkeyPatch, workers: int, ci: str
 ) -> None:
     monkeypatch.setenv("CI", ci)
@@ -143,7 +143,7 @@ def test_marks_alone_decide_the_tier(project: pytest.Pytester, options: list[str
 
 
 @pytest.mark.parametrize(("ci", "outcomes"), [("", {"skipped": 2}), ("true", {"errors": 1, "failed": 1})])
-def test_missing_program_is_no_skip_in_ci(
+def test_missing_program_fails_in_ci(
     project: pytest.Pytester, monkeypatch: pytest.MonkeyPatch, ci: str, outcomes: dict[str, int]
 ) -> None:
     monkeypatch.setenv("CI", ci)
@@ -159,6 +159,6 @@ def test_missing_program_is_no_skip_in_ci(
     assert project.runpytest_subprocess(timeout=300).parseoutcomes() == outcomes
 
 
-def test_quick_case_that_was_renamed_is_an_error() -> None:
+def test_renamed_quick_case_is_an_error() -> None:
     with pytest.raises(ValueError, match="old name"):
         slow_except(["new name"], "old name")

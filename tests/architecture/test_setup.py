@@ -1,4 +1,4 @@
-"""What `make` does before anything else, where the machine is not as it should be."""
+"""Environment setup by `make`, including on machines with missing or unsuitable tools."""
 
 import re
 import shutil
@@ -31,18 +31,18 @@ def tools_in(folder: Path, *names: str) -> Path:
 
 @pytest.mark.parametrize("version", ["3.10.13", "3.16.0"])
 @posix_shell
-def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version: str) -> None:
+def test_unsuitable_python_gives_one_line_error(tmp_path: Path, version: str) -> None:
     python = fake_python(tmp_path, version)
     tools = tools_in(tmp_path, "sh", "dirname", "mkdir", "head")
     (tmp_path / "packaging").mkdir()
     script = tmp_path / "packaging" / "make-venv.sh"
     script.write_text((ROOT / "packaging" / "make-venv.sh").read_text("utf-8"))
-    done = subprocess.run(
+    process = subprocess.run(
         ["/bin/sh", str(script)], env={"PATH": str(tools), "PYTHON": str(python)}, capture_output=True, text=True
     )
-    assert done.returncode == 1
-    assert done.stderr.count("\n") == 1
-    assert f"3.11 to 3.15; found Python {version}" in done.stderr
+    assert process.returncode == 1
+    assert process.stderr.count("\n") == 1
+    assert f"3.11 to 3.15; found Python {version}" in process.stderr
 
 
 @pytest.mark.parametrize(("uv_status", "installers"), [(0, ["uv"]), (1, ["uv", "pip"]), (None, ["pip"])])
@@ -68,7 +68,7 @@ def test_pip_installs_only_if_uv_is_missing_or_fails(
 @pytest.mark.parametrize(
     "name", ["requirements.lock", "packaging/app.lock", "packaging/test.lock", "packaging/tools.lock"]
 )
-def test_the_lock_is_by_hash_and_names_no_index(name: str) -> None:
+def test_lock_has_hashes_and_no_index(name: str) -> None:
     lock = (ROOT / name).read_text("utf-8")
     pins = re.findall(r"^[A-Za-z0-9._-]+==\S+", lock, re.MULTILINE)
     assert len(pins) > 5
@@ -82,14 +82,16 @@ def test_servers_get_all_packages_of_the_app_except_qt() -> None:
         return set(lock.replace("\\\n", "").splitlines())
 
     lock = ROOT / "packaging" / "app.lock"
-    kept = packages(subprocess.check_output(["sed", "-f", lock.with_name("without-qt.sed"), lock], text=True))
-    assert kept < packages(lock.read_text("utf-8"))
-    removed = {line.partition("==")[0] for line in packages(lock.read_text("utf-8")) - kept}
-    assert removed == {"dbus-fast", "pyqtgraph", "pyside6-essentials", "qasync", "shiboken6"}
+    server_packages = packages(
+        subprocess.check_output(["sed", "-f", lock.with_name("without-qt.sed"), lock], text=True)
+    )
+    assert server_packages < packages(lock.read_text("utf-8"))
+    removed_packages = {line.partition("==")[0] for line in packages(lock.read_text("utf-8")) - server_packages}
+    assert removed_packages == {"dbus-fast", "pyqtgraph", "pyside6-essentials", "qasync", "shiboken6"}
 
 
 @posix_shell
-def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_skip_summary_lists_requirements(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "dnf").touch(0o755)
     assert skipped_line(["Skipped: this machine has no IPv6"]) == ""
@@ -99,7 +101,7 @@ def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch:
     )
 
 
-def test_the_lock_leaves_out_the_qt_that_aborts_on_python_3_11() -> None:
+def test_lock_excludes_qt_that_aborts_on_python_3_11() -> None:
     lock = (ROOT / "requirements.lock").read_text("utf-8")
     old = re.search(r"^pyside6-essentials==(\S+) ; python_full_version < '3.12'", lock, re.MULTILINE)
     assert old is not None
@@ -117,14 +119,14 @@ def test_the_oldest_python_on_path_is_found(tmp_path: Path) -> None:
         # The last one cannot create virtual environments.
         (folder / "python3").write_text(f"#!/bin/sh\necho '{answer}'\n" if answer else "#!/bin/sh\nexit 1\n")
         (folder / "python3").chmod(0o755)
-    found = subprocess.run(
+    process = subprocess.run(
         ["/bin/sh", str(ROOT / "packaging" / "find-python.sh")],
         env={"PATH": ":".join(path)},
         capture_output=True,
         text=True,
     )
-    assert found.stdout == "/usr/bin/the old one\n"
-    assert found.stderr == ""
+    assert process.stdout == "/usr/bin/the old one\n"
+    assert process.stderr == ""
 
 
 def test_the_quick_tests_install_neither_sphinx_nor_mypy() -> None:

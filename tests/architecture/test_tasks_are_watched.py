@@ -1,4 +1,4 @@
-"""No background task can fail unnoticed: it is in a task group or `tasks.py`, or its creator takes its result."""
+"""Every background task is supervised by a task group, by `tasks.py`, or by a creator that reads its result."""
 
 import ast
 from pathlib import Path
@@ -28,7 +28,7 @@ def unwatched(source: str) -> list[str]:
     tree = ast.parse(source)
     parents = {child: node for node in ast.walk(tree) for child in ast.iter_child_nodes(node)}
     groups = _task_groups(tree)
-    found = []
+    violations = []
     for call in ast.walk(tree):
         if not isinstance(call, ast.Call):
             continue
@@ -39,8 +39,8 @@ def unwatched(source: str) -> list[str]:
         while not isinstance(scope, ast.FunctionDef | ast.AsyncFunctionDef | ast.Module):
             scope = parents[scope]
         if not (isinstance(parent, ast.Assign) and _takes_result(scope, ast.unparse(parent.targets[0]))):
-            found.append(getattr(scope, "name", "<module>"))
-    return found
+            violations.append(getattr(scope, "name", "<module>"))
+    return violations
 
 
 def _task_groups(tree: ast.AST) -> set[str]:
@@ -62,15 +62,15 @@ def _takes_result(scope: ast.AST, task: str) -> bool:
 
 
 @pytest.mark.slow
-def test_every_task_is_watched() -> None:
+def test_every_task_is_supervised() -> None:
     texts = {path.relative_to(ROOT).as_posix(): path.read_text("utf-8") for path in SOURCES}
-    found = [
+    violations = [
         f"{path}: {function}"
         for path, text in texts.items()
         if any(f"{starter}(" in text for starter in STARTERS)
         for function in unwatched(text)
     ]
-    assert sorted(found) == sorted(WATCHED_ELSEWHERE)
+    assert sorted(violations) == sorted(WATCHED_ELSEWHERE)
 
 
 @pytest.mark.parametrize(
@@ -82,5 +82,5 @@ def test_every_task_is_watched() -> None:
         "threading.Thread(target=work).start()",
     ],
 )
-def test_unwatched_task_is_found(body: str) -> None:
+def test_checker_detects_unsupervised_task(body: str) -> None:
     assert unwatched(f"async def planted():\n    {body}") == ["planted"]

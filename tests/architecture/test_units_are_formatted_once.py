@@ -1,4 +1,4 @@
-"""Only `core/model/formatting.py` joins a number to its unit, or writes a time of day for people."""
+"""Only `core/model/formatting.py` formats units and times of day for display."""
 
 import ast
 import re
@@ -26,7 +26,7 @@ def violations(source: str) -> list[int]:
     """Return the lines of texts that format a unit or a time themselves. Docstrings do not count."""
     nodes = list(ast.walk(ast.parse(source)))
     docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
-    found = set()
+    matches = set()
     for node in nodes:
         if isinstance(node, ast.JoinedStr):
             text = "".join(str(part.value) if isinstance(part, ast.Constant) else "{}" for part in node.values)
@@ -35,18 +35,18 @@ def violations(source: str) -> list[int]:
         else:
             continue
         if _UNIT.search(text) or (_TIME_OF_DAY.search(text) and text != _GO_LOG_TIME):
-            found.add(node.lineno)
-    return sorted(found)
+            matches.add(node.lineno)
+    return sorted(matches)
 
 
 def test_units_and_times_are_formatted_in_one_module() -> None:
     assert len(SOURCES) > 100
-    found = {path: violations(path.read_text("utf-8")) for path in SOURCES if path.name not in FORMATTERS}
-    assert [f"{path.relative_to(ROOT)}:{line}" for path, lines in found.items() for line in lines] == []
+    violations_by_path = {path: violations(path.read_text("utf-8")) for path in SOURCES if path.name not in FORMATTERS}
+    assert [f"{path.relative_to(ROOT)}:{line}" for path, lines in violations_by_path.items() for line in lines] == []
 
 
 @pytest.mark.parametrize(
     "text", ['f"after {x:.1f} s."', '"{n} MB".format(n=1)', '"within 10 s"', 'f"{at:%H:%M}"', 'f"{x}\\xa0ms"']
 )
-def test_planted_violation_is_found(text: str) -> None:
+def test_checker_detects_violation(text: str) -> None:
     assert violations(f'"""Waits 5 s."""\nfine = f"{{n}} seeds, {{n}} members"\ntext = {text}') == [3]

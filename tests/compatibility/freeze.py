@@ -1,4 +1,4 @@
-"""Adds the fixtures of a release: `python -m tests.compatibility.freeze`. Those of earlier ones never change."""
+"""Generate a release's fixtures: `python -m tests.compatibility.freeze`. Earlier fixtures never change."""
 
 import json
 import lzma

@@ -31,20 +31,20 @@ def reader(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[JournalRe
 
 
 def test_state_upgrade_is_idempotent(reader: JournalReader) -> None:
-    for stored, fold in reader.select("SELECT state, fold FROM checkpoint"):
-        upgraded = upgrade_state(decompress(stored, MAX_STATE_BYTES), fold)
-        assert upgrade_state(upgraded, fold) == upgraded
+    for blob, reducer_version in reader.select("SELECT state, fold FROM checkpoint"):
+        upgraded = upgrade_state(decompress(blob, MAX_STATE_BYTES), reducer_version)
+        assert upgrade_state(upgraded, reducer_version) == upgraded
 
 
 def test_skipped_state_steps_are_unnecessary(reader: JournalReader) -> None:
-    for stored, fold in reader.select("SELECT state, fold FROM checkpoint"):
-        assert restore(stored, fold) == restore(stored, fold_version=None)
+    for blob, reducer_version in reader.select("SELECT state, fold FROM checkpoint"):
+        assert restore(blob, reducer_version) == restore(blob, fold_version=None)
 
 
 def test_samples_need_no_second_upgrade(reader: JournalReader) -> None:
     """Version 0 repeats the selected steps, and also runs the skipped ones."""
-    for stored, fold in reader.select("SELECT samples, fold FROM checkpoint"):
-        upgraded = upgrade_samples(inflate(stored), fold)
+    for blob, reducer_version in reader.select("SELECT samples, fold FROM checkpoint"):
+        upgraded = upgrade_samples(inflate(blob), reducer_version)
         assert upgrade_samples(upgraded, fold_version=0) == upgraded
 
 

@@ -1,4 +1,4 @@
-"""What users have saved with any release stays readable. If a test fails, change the program."""
+"""Files saved by any release remain readable. If a test fails, fix the application rather than the fixture."""
 
 import json
 import lzma
@@ -49,13 +49,13 @@ def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.
     return tmp_path
 
 
-def test_the_version_has_fixtures_and_a_heading_in_the_changelog() -> None:
+def test_version_has_fixtures_and_changelog_entry() -> None:
     assert (RELEASES / project_version()).is_dir(), "run: python -m tests.compatibility.freeze"
     assert f"\n## {project_version()}" in (ROOT / "CHANGELOG.md").read_text("utf-8")
 
 
 @pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "demo.helios"])
-async def test_recordings_open_without_a_warning_and_have_their_incident(release: Path, name: str) -> None:
+async def test_recordings_open_cleanly_with_incident(release: Path, name: str) -> None:
     path = release / name
     with closing(sqlite3.connect(path)) as connection, connection:
         # As after the next change of a rule.
@@ -73,36 +73,37 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
 @pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "demo.helios"])
 async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, name: str) -> None:
     path = release / name
-    recorded = {incident.key for incident in api.read_recording(path).incidents}
+    recorded_keys = {incident.key for incident in api.read_recording(path).incidents}
     replay, _warning = await RecordingLoader(release).open(path, 0)
     assert replay.recording_path == path
-    seen = set[tuple[str, int]]()
+    replayed_keys = set[tuple[str, int]]()
     with opened(path) as reader:
         for percent in range(0, 101, 2):
             at_ns = replay.first_ns + (replay.last_ns - replay.first_ns) * percent // 100
             then = position_at(reader, reader.seq_at(at_ns), 1).projection
-            seen |= {incident.key for incident in then.state.open_incidents}
+            replayed_keys |= {incident.key for incident in then.state.open_incidents}
             if then.log.end > then.log.first:
                 last = msgspec.structs.replace(then.log[then.log.end - 1], completes=None)  # which is not stored
                 assert last == reader.event(then.log.end - 1)
-        for stored in reader.notable_events("type = 'incident_resolved'"):
-            assert (event := stored.event()) is not None
+        for stored_event in reader.notable_events("type = 'incident_resolved'"):
+            assert (event := stored_event.event()) is not None
             # The duration of the fault is now rounded to whole seconds.
             assert (
-                len({re.sub(r"for [\d.]+", "", text, count=1) for text in (summary(event), stored.summary or "")}) == 1
+                len({re.sub(r"for [\d.]+", "", text, count=1) for text in (summary(event), stored_event.summary or "")})
+                == 1
             )
-    assert set() < seen <= recorded
+    assert set() < replayed_keys <= recorded_keys
 
 
-def test_end_of_a_recording_is_read_without_folding(release: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_recording_end_is_read_without_replay(release: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr("helios_desktop.core.cluster.projection.apply_observation")
     path = release / "etcd.helios"
     assert api.read_recording(path).incidents
-    with read_range(path, None, None, Job(lambda _done: None)) as recorded:
-        assert recorded.summary.incidents
+    with read_range(path, None, None, Job(lambda _done: None)) as recorded_range:
+        assert recorded_range.summary.incidents
 
 
-def test_report_is_judged_again_on_request(release: Path) -> None:
+def test_report_is_reanalyzed_on_request(release: Path) -> None:
     path = release / "etcd.helios"
     out = release / "report.html"
     with closing(sqlite3.connect(path)) as connection:
@@ -128,37 +129,37 @@ def normalize_observer(observer: dict[str, Any]) -> None:
     (observer["memory"] or {}).pop("ping_ns", None)  # several pings can now be under way
     for sample in observer.get("rate_samples", ()):
         sample.pop("messages", None)
-    for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored
-        observer["capabilities"].pop(removed, None)
+    for removed_key in ("programs", "tool_login"):  # the commands of advice are no longer stored
+        observer["capabilities"].pop(removed_key, None)
     # These fields went with log analysis and SSH access.
-    for removed in ("has_hindsight", "has_connection", "reports_replication", "layout"):
-        observer["capabilities"].pop(removed, None)
-    for removed in ("conditions", "lacks_ssh_session"):
-        observer["report"].pop(removed, None)
+    for removed_key in ("has_hindsight", "has_connection", "reports_replication", "layout"):
+        observer["capabilities"].pop(removed_key, None)
+    for removed_key in ("conditions", "lacks_ssh_session"):
+        observer["report"].pop(removed_key, None)
 
 
 def test_checkpoints_are_restored_in_full(release: Path) -> None:
     checkpoints = []
     for path in release.glob("*.helios"):
         with closing(sqlite3.connect(path)) as connection:
-            checkpoints += [stored for (stored,) in connection.execute("SELECT state FROM checkpoint")]
-    assert any(restore(stored).observers for stored in checkpoints)
-    for stored in checkpoints:
-        old, new = (json.loads(decompress(packed, MAX_STATE_BYTES)) for packed in (stored, store(restore(stored))))
+            checkpoints += [checkpoint for (checkpoint,) in connection.execute("SELECT state FROM checkpoint")]
+    assert any(restore(checkpoint).observers for checkpoint in checkpoints)
+    for checkpoint in checkpoints:
+        old, new = (json.loads(decompress(blob, MAX_STATE_BYTES)) for blob in (checkpoint, store(restore(checkpoint))))
         for observer in (*old["observers"].values(), *new["observers"].values()):
             normalize_observer(observer)
         old.pop("recent_incidents", None)  # incidents are no longer reopened
         for finding in old["health"]["findings"]:
             finding.pop("phrases", None)  # titles are now made from faults
             finding.pop("variant", None)  # only logs set it
-        for before, outage in zip(old["outages"], restore(stored).outages, strict=True):
+        for before, outage in zip(old["outages"], restore(checkpoint).outages, strict=True):
             if "is_proved" in before:  # two flags have become `certainty`
                 flags = before.pop("is_proved"), before.pop("is_probable", False)
                 assert (outage.is_proved, outage.is_probable) == flags
         incidents = [(item["subject"], item.get("opened_ns") or item["since_ns"]) for item in old.pop("open_incidents")]
-        assert [incident.key for incident in restore(stored).open_incidents] == incidents
+        assert [incident.key for incident in restore(checkpoint).open_incidents] == incidents
         assert leaves(old) <= leaves(new)
-        for observer in restore(stored).observers.values():
+        for observer in restore(checkpoint).observers.values():
             assert observer.capabilities.reports_candidates is (observer.source == "helios")
 
 
@@ -167,7 +168,7 @@ def test_settings_are_read(release: Path) -> None:
     assert not problems
 
 
-def test_setting_that_does_not_exist_is_ignored_with_a_note(release: Path) -> None:
+def test_unknown_setting_is_ignored_with_note(release: Path) -> None:
     file = SettingsFile(release)
     file.path.write_text(
         file.path.read_text("utf-8").replace('theme = "system"', 'theme = "dark"\nremoved = 1'), "utf-8"
@@ -178,24 +179,24 @@ def test_setting_that_does_not_exist_is_ignored_with_a_note(release: Path) -> No
 
 
 def test_saved_clusters_are_read(release: Path) -> None:
-    written = tomllib.loads((release / "profiles.toml").read_text("utf-8"))["profiles"]["orders"]
+    file_values = tomllib.loads((release / "profiles.toml").read_text("utf-8"))["profiles"]["orders"]
     (cluster,) = SavedClusters(release).list()
-    read = json.loads(msgspec.json.encode(cluster))
-    jump_host = written.pop("jump_host", "")
-    assert {key: read.get(key) for key in written} == written
+    loaded_values = json.loads(msgspec.json.encode(cluster))
+    jump_host = file_values.pop("jump_host", "")
+    assert {key: loaded_values.get(key) for key in file_values} == file_values
 
     # The obsolete key survives an edit, for a return to an earlier version.
     SavedClusters(release).save(msgspec.structs.replace(cluster, name="Renamed"))
     assert jump_host in (release / "profiles.toml").read_text("utf-8")
 
 
-def test_configuration_of_the_gateway_is_read(release: Path) -> None:
+def test_gateway_config_is_read(release: Path) -> None:
     assert read_config(release / "gateway.toml", {}, {}).config.server.port == 8080
 
 
 def test_accounts_can_log_in(release: Path) -> None:
     with closing(AccountDatabase(release / "accounts.sqlite")) as accounts:
-        (stored,) = accounts.list_accounts()
-    assert stored.account.username == "ops"
-    assert stored.account.role == AccountRole.ADMIN
-    assert Passwords().is_correct(PASSWORD, stored.hash)
+        (stored_account,) = accounts.list_accounts()
+    assert stored_account.account.username == "ops"
+    assert stored_account.account.role == AccountRole.ADMIN
+    assert Passwords().is_correct(PASSWORD, stored_account.hash)

@@ -38,5 +38,5 @@ def _row(setting: Setting) -> str:
         default = "depends on the system"
     values = f" {setting.wanted[0].upper()}{setting.wanted[1:]}." if setting.wanted.startswith("one of") else ""
     example = f" Example: `{setting.example}`" if setting.default == {} else ""
-    about = f"{setting.title}. {setting.about}".strip()
-    return f"| `{name}`{'↻' * setting.is_reloadable} | {default} | {about}{values}{example} |"
+    description = f"{setting.title}. {setting.about}".strip()
+    return f"| `{name}`{'↻' * setting.is_reloadable} | {default} | {description}{values}{example} |"

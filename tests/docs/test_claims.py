@@ -1,4 +1,4 @@
-"""No message or page gives advice that is dangerous, or promises what does not work."""
+"""Messages and docs contain no dangerous advice or false promises."""
 
 import re
 from pathlib import Path
@@ -25,7 +25,7 @@ def test_no_file_advises_to_install_by_name() -> None:
     for pattern in PAGES + SOURCES:
         paths = [path for path in ROOT.glob(pattern) if path.name != "CHANGELOG.md"]
         assert paths, pattern
-        assert {path: found for path in paths if (found := installs_by_name(path.read_text("utf-8")))} == {}
+        assert {path: matches for path in paths if (matches := installs_by_name(path.read_text("utf-8")))} == {}
 
 
 @pytest.mark.parametrize(

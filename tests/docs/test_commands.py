@@ -1,4 +1,4 @@
-"""Runs each command in README and docs briefly, on a demo cluster and in a temporary folder.
+"""Run each command from the README and docs briefly, against a demo cluster in a temporary directory.
 
 Commands that open a window are only parsed here. `tests/e2e` runs them. So are those in `shell` blocks,
 which need a real etcd.
@@ -38,8 +38,8 @@ def blocks(language: str = "sh") -> Iterator[str]:
 def shown(program: str) -> list[list[str]]:
     """Return the arguments of each line that starts this program, without duplicates."""
     lines = (line.removeprefix("sudo -u helios-gateway ") for block in blocks() for line in block.splitlines())
-    found = (tuple(shlex.split(line, comments=True)[1:]) for line in lines if line.split()[:1] == [program])
-    return [list(arguments) for arguments in dict.fromkeys(found)]
+    commands = (tuple(shlex.split(line, comments=True)[1:]) for line in lines if line.split()[:1] == [program])
+    return [list(arguments) for arguments in dict.fromkeys(commands)]
 
 
 def test_every_command_in_the_docs_is_tested() -> None:
@@ -62,17 +62,17 @@ def test_rolling_restart_stops_at_unready_cluster() -> None:
     (script,) = (block for block in blocks("bash") if "restart_node" in block)
     functions = 'restart_node() { echo "$1" >&2; }\nhelios-desktop() { echo "$@"; [ "$node" != node2 ]; }\n'
 
-    done = subprocess.run(["bash", "-c", functions + script], capture_output=True, text=True)
+    process = subprocess.run(["bash", "-c", functions + script], capture_output=True, text=True)
 
-    assert done.returncode != 0
-    assert done.stderr.split() == ["node1", "node2"]
-    assert [parse(line.split()).command.name for line in done.stdout.splitlines()] == ["status"] * 3
+    assert process.returncode != 0
+    assert process.stderr.split() == ["node1", "node2"]
+    assert [parse(line.split()).command.name for line in process.stdout.splitlines()] == ["status"] * 3
 
 
 def test_make_targets_in_the_docs_exist() -> None:
     targets = re.findall(r"^([\w-]+):", (ROOT / "Makefile").read_text(), re.MULTILINE)
-    wanted = {target for arguments in shown("make") for target in arguments if "=" not in target}
-    assert {"demo", "test"} <= wanted <= set(targets)
+    documented_targets = {target for arguments in shown("make") for target in arguments if "=" not in target}
+    assert {"demo", "test"} <= documented_targets <= set(targets)
 
 
 async def test_helios_desktop_commands_in_the_docs_work(
@@ -113,16 +113,18 @@ def names(folder: Path) -> set[str]:
 
 def quick(arguments: list[str], seconds: str) -> list[str]:
     """Return the arguments with a time limit."""
-    made = [seconds if before == "--for" else word for before, word in zip(["", *arguments], arguments, strict=False)]
-    match made:
+    short_arguments = [
+        seconds if before == "--for" else word for before, word in zip(["", *arguments], arguments, strict=False)
+    ]
+    match short_arguments:
         case ["record", *_]:
-            return [*made, "--for", seconds, "--force"]
-        case ["tail", source, *_] if "--for" not in made and not source.endswith(".helios"):
-            return [*made, "--for", seconds]
+            return [*short_arguments, "--for", seconds, "--force"]
+        case ["tail", source, *_] if "--for" not in short_arguments and not source.endswith(".helios"):
+            return [*short_arguments, "--for", seconds]
         case ["check", *_]:
-            return [*made, "--watch", "0.5"]
+            return [*short_arguments, "--watch", "0.5"]
         case _:
-            return made
+            return short_arguments
 
 
 def test_helios_gateway_commands_in_the_docs_work(
@@ -137,9 +139,11 @@ def test_helios_gateway_commands_in_the_docs_work(
                 assert cli.main([*arguments, "--check-config"]) == 0, arguments
             continue
         has_own = "--accounts" in arguments
-        given = arguments[: arguments.index("--accounts")] if has_own else arguments
-        more = ["--password-file", str(tmp_path / "password")] if "add" in given else []
-        assert cli.main([*given, *more, "--accounts", str(tmp_path / f"{has_own}.sqlite")]) == 0, arguments
+        base_arguments = arguments[: arguments.index("--accounts")] if has_own else arguments
+        extra_arguments = ["--password-file", str(tmp_path / "password")] if "add" in base_arguments else []
+        assert cli.main([*base_arguments, *extra_arguments, "--accounts", str(tmp_path / f"{has_own}.sqlite")]) == 0, (
+            arguments
+        )
     assert "grace" in capsys.readouterr().out
 
 
@@ -147,7 +151,7 @@ def test_helios_gateway_commands_in_the_docs_work(
 def test_curl_commands_in_the_docs_work(own_gateway: str) -> None:
     (block,) = (block for block in blocks() if "curl" in block)
     script = block.replace("localhost:8080", own_gateway.removeprefix("http://"))
-    done = subprocess.run(["sh", "-e", "-c", script], capture_output=True, text=True, timeout=60)
-    assert done.returncode == 0
-    assert done.stderr == ""
-    assert "error" not in done.stdout
+    process = subprocess.run(["sh", "-e", "-c", script], capture_output=True, text=True, timeout=60)
+    assert process.returncode == 0
+    assert process.stderr == ""
+    assert "error" not in process.stdout

@@ -17,16 +17,16 @@ pytestmark = pytest.mark.slow
 MAX_PICTURE_BYTES = 2_500_000
 
 
-def test_pages_build_without_warnings_and_external_resources(tmp_path: Path) -> None:
+def test_pages_build_cleanly_and_are_self_contained(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "sphinx", "-b", "html", "-W", "--keep-going", "-q", "-d", f"{tmp_path}/trees"]
-    done = subprocess.run([*command, str(DOCS), str(tmp_path / "html")], capture_output=True, text=True)
-    assert done.returncode == 0
-    assert done.stderr == ""
+    process = subprocess.run([*command, str(DOCS), str(tmp_path / "html")], capture_output=True, text=True)
+    assert process.returncode == 0
+    assert process.stderr == ""
     pages = sorted((tmp_path / "html").rglob("*.html"))
     assert {path.stem for path in DOCS.rglob("*.md")} <= {page.stem for page in pages}
     for page in pages:
-        loaded = re.findall(r"<(?:script|link|img|iframe)[^>]+(?:src|href)=\"([^\"]+)", page.read_text("utf-8"))
-        assert [item for item in loaded if re.match(r"(https?:)?//", item)] == [], page.name
+        resources = re.findall(r"<(?:script|link|img|iframe)[^>]+(?:src|href)=\"([^\"]+)", page.read_text("utf-8"))
+        assert [item for item in resources if re.match(r"(https?:)?//", item)] == [], page.name
 
 
 @pytest.mark.parametrize("name", PAGES)
@@ -35,10 +35,10 @@ def test_generated_page_is_up_to_date(name: str) -> None:
 
 
 def test_troubleshooting_lists_every_cause_once() -> None:
-    listed = [cause for _text, causes in GROUPS.values() for cause in causes]
+    listed_causes = [cause for _text, causes in GROUPS.values() for cause in causes]
     legacy = {Cause.SUDO, Cause.NO_ETCD, *(cause for cause in Cause if cause.startswith("ssh_"))}
-    assert sorted(listed) == sorted(set(Cause) - legacy - {Cause.NONE, Cause.ASKED})
-    assert all(explain(cause, "").next_step for cause in listed)
+    assert sorted(listed_causes) == sorted(set(Cause) - legacy - {Cause.NONE, Cause.ASKED})
+    assert all(explain(cause, "").next_step for cause in listed_causes)
 
 
 def test_links_in_the_readme_exist() -> None:
@@ -48,7 +48,7 @@ def test_links_in_the_readme_exist() -> None:
     assert [link for link in links if not (DOCS.parent / link).exists()] == []
 
 
-def test_pictures_are_used_and_small() -> None:
+def test_images_are_used_and_small() -> None:
     text = "".join(page.read_text("utf-8") for page in (DOCS.parent / "README.md", *DOCS.rglob("*.md")))
     pictures = [*DOCS.rglob("*.png"), *DOCS.rglob("*.svg")]
     assert len(pictures) > 5
@@ -63,22 +63,24 @@ def test_references_to_the_wire_contract_are_valid() -> None:
     text = "".join(
         path.read_text("utf-8") for top in ("helios_desktop", "server", "tests") for path in (root / top).rglob("*.py")
     )
-    cited = {
+    citations = {
         number for after in re.findall(r"wire\.md(.{0,40})", text) for number in re.findall(r"§\d(?:\.\d)?", after)
     }
-    assert len(cited) > 5
-    assert cited <= sections
+    assert len(citations) > 5
+    assert citations <= sections
 
 
 @pytest.mark.parametrize("name", ["architecture", "window", "wire"])
-def test_paths_and_names_in_the_pages_for_contributors_exist(name: str) -> None:
+def test_contributor_docs_cite_existing_names(name: str) -> None:
     tops = ("helios_desktop", "server", "resources", "tests", "packaging")
     paths = [path for top in tops for path in (DOCS.parent / top).rglob("*")]
     known_paths = "".join(f"{path.as_posix()}/\n" for path in paths)
-    words = {word for path in paths if path.suffix == ".py" for word in re.findall(r"\w+", path.read_text("utf-8"))}
+    identifiers = {
+        word for path in paths if path.suffix == ".py" for word in re.findall(r"\w+", path.read_text("utf-8"))
+    }
     prose = re.sub(r"```.*?```", "", (DOCS / f"contributing/{name}.md").read_text("utf-8"), flags=re.DOTALL)
-    quoted = re.findall(r"`([^`]+)`", prose)
-    cited_paths = [text for text in quoted if re.fullmatch(r"\w[\w/]*(/\w*|\.py)", text)]
+    code_spans = re.findall(r"`([^`]+)`", prose)
+    cited_paths = [text for text in code_spans if re.fullmatch(r"\w[\w/]*(/\w*|\.py)", text)]
     assert cited_paths
     assert [text for text in cited_paths if f"/{text.rstrip('/')}/" not in known_paths] == []
-    assert [text for text in quoted if text.isidentifier() and text not in words] == []
+    assert [text for text in code_spans if text.isidentifier() and text not in identifiers] == []

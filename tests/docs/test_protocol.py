@@ -41,7 +41,7 @@ def without_one_part(value: Any) -> Iterator[Any]:
     """Yield a copy of a JSON value for each of its keys and items, at any depth, which lacks only that one."""
     if isinstance(value, dict):
         for key, part in value.items():
-            yield {other: kept for other, kept in value.items() if other != key}
+            yield {other: other_value for other, other_value in value.items() if other != key}
             yield from (value | {key: smaller} for smaller in without_one_part(part))
     elif isinstance(value, list):
         for at, part in enumerate(value):
@@ -69,8 +69,8 @@ def test_example_has_exactly_the_documented_keys(example: str) -> None:
 
 def test_every_message_type_has_an_example_and_its_topic() -> None:
     assert sorted(map(type_of, DOCUMENTED)) == sorted(MESSAGE_TYPES)
-    listed = dict(re.findall(r"^\| `(\w+)` \| `?(\w+)`? \|", PAGE, re.MULTILINE))
-    assert listed == {name: topic_of(name) or "none" for name in MESSAGE_TYPES}
+    documented_topics = dict(re.findall(r"^\| `(\w+)` \| `?(\w+)`? \|", PAGE, re.MULTILINE))
+    assert documented_topics == {name: topic_of(name) or "none" for name in MESSAGE_TYPES}
 
 
 def test_every_request_has_a_valid_example() -> None:
@@ -80,13 +80,13 @@ def test_every_request_has_a_valid_example() -> None:
 async def test_gateway_responds_to_the_login_as_shown() -> None:
     request, response = map(json.loads, LOGIN)
     async with serving(is_logged_in=False) as served:
-        received = await served.log_in(**request)
-    assert received.keys() == response.keys()
-    assert received["expires_in"] == response["expires_in"]
+        actual_response = await served.log_in(**request)
+    assert actual_response.keys() == response.keys()
+    assert actual_response["expires_in"] == response["expires_in"]
 
 
 @pytest.mark.slow
-async def test_client_in_ten_lines_prints_what_it_subscribed_to() -> None:
+async def test_example_client_prints_subscribed_messages() -> None:
     [client] = blocks("Example client", "python")
     assert len(client.splitlines()) == 10
     # Each round of the gateway has all three types, so uptimes are missing only if the subscription is in effect.

@@ -1,4 +1,4 @@
-"""The pages about the recorder and the demo server agree with the program."""
+"""The recorder and demo server documentation matches the code."""
 
 import re
 import textwrap
@@ -31,6 +31,6 @@ def test_documented_configurations_have_only_valid_keys() -> None:
 
 
 def test_all_test_files_that_the_docs_name_exist() -> None:
-    named = re.findall(r"`(tests/[\w/]+(?:\.py)?)`", TEXT)
-    assert named
-    assert [path for path in named if not (DOCS.parent / path).exists()] == []
+    paths = re.findall(r"`(tests/[\w/]+(?:\.py)?)`", TEXT)
+    assert paths
+    assert [path for path in paths if not (DOCS.parent / path).exists()] == []

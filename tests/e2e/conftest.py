@@ -1,4 +1,4 @@
-"""Runs the commands as a user does: in separate processes, with an empty home directory."""
+"""Fixtures that run commands in subprocesses with an empty home directory."""
 
 import json
 import os
@@ -74,13 +74,13 @@ class Shell:
     ) -> subprocess.CompletedProcess[str]:
         """Run a command without a terminal until it exits. A traceback in its output is a failure."""
         if before is None and stdout is None and not IS_WINDOWS:
-            done = self._fork(arguments)
+            result = self._fork(arguments)
         else:
             environment = self._environment()
             if before is not None:
                 # It may limit the size of files, and then coverage.py fails when it saves its data.
                 environment.pop("COVERAGE_PROCESS_CONFIG", None)
-            done = subprocess.run(
+            result = subprocess.run(
                 self._command(arguments),
                 stdin=subprocess.DEVNULL,
                 stdout=stdout or subprocess.PIPE,
@@ -90,8 +90,8 @@ class Shell:
                 env=environment,
                 preexec_fn=before,
             )
-        assert "Traceback" not in done.stderr, done.stderr
-        return done
+        assert "Traceback" not in result.stderr, result.stderr
+        return result
 
     def _fork(self, arguments: Sequence[str]) -> subprocess.CompletedProcess[str]:
         assert self.loaded.stdin is not None
@@ -124,7 +124,7 @@ class Shell:
         return [sys.executable, "-W", "error", "-m", "helios_desktop", *arguments]
 
     def _environment(self) -> dict[str, str]:
-        kept = {name: value for name, value in os.environ.items() if not name.startswith(("HELIOS_", "XDG_"))}
+        inherited_env = {name: value for name, value in os.environ.items() if not name.startswith(("HELIOS_", "XDG_"))}
         mine = {
             "HOME": str(self.home),
             "PYTHON_KEYRING_BACKEND": "keyring.backends.fail.Keyring",
@@ -133,7 +133,7 @@ class Shell:
         }
         if IS_WINDOWS:
             mine |= {HOME: str(self.home), DATA_HOME: str(self.home)}
-        return kept | mine | self.environment
+        return inherited_env | mine | self.environment
 
 
 @pytest.fixture(scope="session")

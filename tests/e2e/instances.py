@@ -1,4 +1,4 @@
-"""Observes the first and the second start of the program."""
+"""Helpers for observing a first and a second application instance."""
 
 from tests.e2e.conftest import Shell
 

@@ -1,7 +1,7 @@
-"""A user's week: the program without its window, over real sockets, against servers that know only the guide.
+"""Simulate a week of headless use, over real sockets, against servers that implement only the Helios protocol.
 
-Each message is in the timeline and export exactly once, or lies in a gap that both name, or is older
-than the retention. Each election and change of membership that can be known has one row.
+Each message is in the timeline and export exactly once, or falls in a gap that both report, or is older
+than the retention. Each election and observable membership change has one row.
 """
 
 import asyncio
@@ -131,10 +131,10 @@ class _Week(RuleBasedStateMachine):
 
     @property
     def monitor(self) -> Monitor:
-        (opened,) = self.fleet.opened
-        assert opened.monitor is not None
-        assert not opened.message
-        return opened.monitor
+        (open_cluster,) = self.fleet.opened
+        assert open_cluster.monitor is not None
+        assert not open_cluster.message
+        return open_cluster.monitor
 
     # What the user does, and what happens
 
@@ -149,12 +149,12 @@ class _Week(RuleBasedStateMachine):
     @step
     async def restart(self, hours: int, meanwhile: set[str], crashes: bool, expires: bool) -> None:
         journal = self.journal
-        unended = self.folder.with_name("unended")
-        with closing(sqlite3.connect(journal)) as source, closing(sqlite3.connect(unended)) as target:
+        crash_copy = self.folder.with_name("unended")
+        with closing(sqlite3.connect(journal)) as source, closing(sqlite3.connect(crash_copy)) as target:
             source.backup(target)
         await self.fleet.end()
         if crashes:
-            shutil.copy(unended, journal)
+            shutil.copy(crash_copy, journal)
         await self.stay_away(hours, meanwhile)
         if expires:
             apply_retention(self.folder, self.now_ns(), KEEP_S)
@@ -214,10 +214,10 @@ class _Week(RuleBasedStateMachine):
         await until(partial(self.sends_snapshots, is_on=True))
 
     @precondition(lambda self: len(self.cluster.members) < 9)
-    @rule(what=st.sampled_from(["election", "member"]))
+    @rule(change=st.sampled_from(["election", "member"]))
     @step
-    async def change_while_watched(self, what: str) -> None:
-        await self.change({what})
+    async def change_while_watched(self, change: str) -> None:
+        await self.change({change})
 
     @rule()
     @step
@@ -294,8 +294,8 @@ class _Week(RuleBasedStateMachine):
         return sum(observer.connection.phase in RECEIVING and not observer.freshness.is_stale for observer in observers)
 
     def sends_snapshots(self, *, is_on: bool) -> bool:
-        asked = (self.servers[gateway].subscriptions for gateway in self.gateways)
-        return all((not own or own[-1][1]["snapshot"]) is is_on for own in asked)
+        subscriptions = (self.servers[gateway].subscriptions for gateway in self.gateways)
+        return all((not requests or requests[-1][1]["snapshot"]) is is_on for requests in subscriptions)
 
     async def connect(self, mistake: str = "") -> None:
         urls = ",".join(self.servers[gateway].url.replace("127.0.0.1", self.host) for gateway in self.gateways)
@@ -308,17 +308,17 @@ class _Week(RuleBasedStateMachine):
         await self.send_messages()
         self.shift_ns += hours * 3_600 * NS
 
-    async def change(self, what: set[str]) -> None:
+    async def change(self, changes: set[str]) -> None:
         cluster = self.cluster
-        cluster.term += "election" in what
-        if "member" in what:
+        cluster.term += "election" in changes
+        if "member" in changes:
             cluster.members.append(f"new{next(self.numbers)}")
         for gateway, server in enumerate(self.servers):
             server.status = cluster.status(gateway)
-        if "election" in what:
-            elected = {"old_state": "Candidate", "new_state": "Leader", "term": cluster.term}
-            await self.servers[cluster.term % 2].push("state_change", elected)
-        if "member" in what:
+        if "election" in changes:
+            state_change = {"old_state": "Candidate", "new_state": "Leader", "term": cluster.term}
+            await self.servers[cluster.term % 2].push("state_change", state_change)
+        if "member" in changes:
             await self.servers[0].push("peer_change", {"event_type": "added", "peer_id": cluster.members[-1]})
 
     async def send_messages(self) -> str:
@@ -355,13 +355,16 @@ class _Week(RuleBasedStateMachine):
             rows = rows_of(read_timeline(reader))
         assert Counter(self.exported()) == Counter(plain_numbers(row.text) for row in rows)
         known_since_ns = self.deleted_until_ns and max(self.deleted_until_ns, rows[0].at_ns)
-        for words, at_ns in self.cluster.sent.items():
-            times = sum(words in row.text for row in rows)
-            is_excused = at_ns < known_since_ns or is_in_gap(rows, words, at_ns)
-            assert times == 1 or (times == 0 and is_excused), (words, [row.text for row in rows])
+        for message_text, at_ns in self.cluster.sent.items():
+            times = sum(message_text in row.text for row in rows)
+            is_excused = at_ns < known_since_ns or is_in_gap(rows, message_text, at_ns)
+            assert times == 1 or (times == 0 and is_excused), (message_text, [row.text for row in rows])
         changes = [row.text for row in rows if row.kind in {RowKind.ELECTIONS, RowKind.MEMBERSHIP}]
-        for words, at_ns in self.cluster.changes.items():
-            assert at_ns < self.deleted_until_ns or sum(words in text for text in changes) == 1, (words, changes)
+        for message_text, at_ns in self.cluster.changes.items():
+            assert at_ns < self.deleted_until_ns or sum(message_text in text for text in changes) == 1, (
+                message_text,
+                changes,
+            )
 
     def exported(self) -> list[str]:
         path = self.folder.with_name("rows.jsonl")
@@ -370,9 +373,9 @@ class _Week(RuleBasedStateMachine):
         return [line["summary"] for line in map(json.loads, path.read_text("utf-8").splitlines()) if "kind" in line]
 
 
-def is_in_gap(rows: list[Row], words: str, at_ns: int) -> bool:
+def is_in_gap(rows: list[Row], message_text: str, at_ns: int) -> bool:
     toggles = [row.text for row in rows if row.type == "subscription" and row.at_ns <= at_ns]
-    is_off = words.startswith("index") and any("off" in text for text in toggles[-1:])
+    is_off = message_text.startswith("index") and any("off" in text for text in toggles[-1:])
     return is_off or any(row.type in GAPS and row.at_ns <= at_ns <= row.until_ns for row in rows)
 
 

@@ -20,10 +20,10 @@ ADMIN = {"HELIOS_PASSWORD": "admin123"}
 VIEWER = {"HELIOS_PASSWORD": "viewer123"}
 
 
-def sentence_of(done: subprocess.CompletedProcess[str], code: int) -> str:
+def sentence_of(process: subprocess.CompletedProcess[str], code: int) -> str:
     """Return the only line on stderr of a command that exited with `code`."""
-    assert done.returncode == code, done.stderr
-    (line,) = done.stderr.splitlines()
+    assert process.returncode == code, process.stderr
+    (line,) = process.stderr.splitlines()
     assert line.startswith("helios-desktop: ")
     assert line.endswith((".", ")"))
     assert not any(secret in line for secret in (*ADMIN.values(), *VIEWER.values()))
@@ -32,43 +32,43 @@ def sentence_of(done: subprocess.CompletedProcess[str], code: int) -> str:
 
 def test_unknown_host(shell: Shell) -> None:
     shell.environment = ADMIN
-    done = shell.run("tail", "https://no-such-host.invalid:8443", "--user", "admin")
+    process = shell.run("tail", "https://no-such-host.invalid:8443", "--user", "admin")
     explanation = explain(Cause.UNKNOWN_HOST, "")
-    line = sentence_of(done, 3)
+    line = sentence_of(process, 3)
     assert explanation.summary[:-1] in line
     assert explanation.next_step in line
 
 
 def test_connection_refused(shell: Shell) -> None:
     shell.environment = ADMIN
-    with socket.socket() as held:
-        held.bind(("127.0.0.1", 0))  # in use, but not listening
-        done = shell.run("tail", f"localhost:{held.getsockname()[1]}", "--user", "admin")
-    assert explain(Cause.REFUSED, "").summary[:-1] in sentence_of(done, 3)
+    with socket.socket() as reserved_socket:
+        reserved_socket.bind(("127.0.0.1", 0))  # in use, but not listening
+        process = shell.run("tail", f"localhost:{reserved_socket.getsockname()[1]}", "--user", "admin")
+    assert explain(Cause.REFUSED, "").summary[:-1] in sentence_of(process, 3)
 
 
 def test_tls_to_a_plain_port(shell: Shell, gateway: str) -> None:
     shell.environment = ADMIN
-    done = shell.run("tail", gateway.replace("http:", "https:"), "--user", "admin")
-    assert "TLS" in sentence_of(done, 3)
+    process = shell.run("tail", gateway.replace("http:", "https:"), "--user", "admin")
+    assert "TLS" in sentence_of(process, 3)
 
 
 def test_wrong_password(shell: Shell, gateway: str) -> None:
     shell.environment = {"HELIOS_PASSWORD": "wrong"}
-    done = shell.run("tail", gateway, "--user", "admin")
-    assert explain(Cause.BAD_CREDENTIALS, "").summary[:-1] in sentence_of(done, 4)
+    process = shell.run("tail", gateway, "--user", "admin")
+    assert explain(Cause.BAD_CREDENTIALS, "").summary[:-1] in sentence_of(process, 4)
 
 
 def test_missing_admin_role(shell: Shell, gateway: str) -> None:
     shell.environment = VIEWER
-    done = shell.run("tail", gateway, "--user", "viewer")
-    assert explain(Cause.NOT_ADMIN, "").summary[:-1] in sentence_of(done, 5)
+    process = shell.run("tail", gateway, "--user", "viewer")
+    assert explain(Cause.NOT_ADMIN, "").summary[:-1] in sentence_of(process, 5)
 
 
 def test_not_a_helios_server(shell: Shell, other_web_server: str) -> None:
     shell.environment = ADMIN
-    done = shell.run("tail", other_web_server, "--user", "admin")
-    assert explain(Cause.INTERCEPTED, "").summary[:-1] in sentence_of(done, 3)
+    process = shell.run("tail", other_web_server, "--user", "admin")
+    assert explain(Cause.INTERCEPTED, "").summary[:-1] in sentence_of(process, 3)
 
 
 def test_wrong_path(shell: Shell, gateway: str) -> None:
@@ -99,8 +99,8 @@ def stop_node(url: str, node: str) -> None:
 @posix_files
 @linux_proc
 def test_file_system_without_write_support(shell: Shell) -> None:
-    done = shell.run("export", "--demo", "--for", "600", "--out", "/proc/helios")
-    assert "/proc/helios" in sentence_of(done, 1)
+    process = shell.run("export", "--demo", "--for", "600", "--out", "/proc/helios")
+    assert "/proc/helios" in sentence_of(process, 1)
 
 
 def test_full_disk_leaves_the_existing_file(shell: Shell, tmp_path: Path) -> None:
@@ -113,8 +113,8 @@ def test_full_disk_leaves_the_existing_file(shell: Shell, tmp_path: Path) -> Non
 
     # Compiled modules cannot be written with such a limit.
     shell.environment = {"PYTHONDONTWRITEBYTECODE": "1"}
-    done = shell.run_for(2, "export", "--demo", "--out", str(path), before=shrink, code=1)
-    assert done.returncode == 1, done.stderr
-    assert "Cannot write" in done.stderr.splitlines()[-1]
+    process = shell.run_for(2, "export", "--demo", "--out", str(path), before=shrink, code=1)
+    assert process.returncode == 1, process.stderr
+    assert "Cannot write" in process.stderr.splitlines()[-1]
     assert path.read_text() == "old"
     assert [entry.name for entry in tmp_path.iterdir() if entry.is_file()] == ["events.jsonl"]

@@ -54,7 +54,7 @@ def proxy(name: str, gateway: str, certificate: str, folder: Path) -> Iterator[i
 
 
 @pytest.mark.parametrize("name", ["nginx", "haproxy"])
-def test_configuration_of_the_how_to_passes_on_login_and_websocket(name: str, shell: Shell, tmp_path: Path) -> None:
+def test_documented_config_proxies_login_and_websocket(name: str, shell: Shell, tmp_path: Path) -> None:
     password, accounts, config = (tmp_path / file for file in ("password", "accounts.sqlite", "gateway.toml"))
     password.write_text(PASSWORD)
     assert (

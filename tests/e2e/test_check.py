@@ -1,4 +1,4 @@
-"""`check` of `helios-gateway`, of the demo, and of a stub that behaves like the Go gateway."""
+"""Run `check` against `helios-gateway`, the demo and a stub of the Go gateway."""
 
 import json
 import signal
@@ -33,12 +33,12 @@ def go_gateway() -> Iterator[str]:
 
 def test_go_gateway_stub_passes_each_step_and_survives(shell: Shell, go_gateway: str) -> None:
     shell.environment = PASSWORD
-    done = shell.run("check", go_gateway, "--user", "admin", "--watch", "1", "--json")
-    records = [json.loads(line) for line in done.stdout.splitlines()]
-    assert done.returncode == 0, done.stdout
+    process = shell.run("check", go_gateway, "--user", "admin", "--watch", "1", "--json")
+    records = [json.loads(line) for line in process.stdout.splitlines()]
+    assert process.returncode == 0, process.stdout
     assert [record["step"] for record in records] == STEPS
     assert {record["type"] for record in records} == {"check"}
-    assert "admin123" not in done.stdout
+    assert "admin123" not in process.stdout
 
 
 def test_ctrl_c_stops_a_check_and_the_gateway_survives(shell: Shell, go_gateway: str) -> None:

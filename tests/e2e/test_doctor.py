@@ -1,4 +1,4 @@
-"""`doctor` as a process, and unexpected errors of processes."""
+"""The `doctor` command, and reporting of unhandled errors and crashes."""
 
 import json
 import subprocess
@@ -37,7 +37,7 @@ def test_doctor_works_without_qt_and_without_a_display(tmp_path: Path) -> None:
     assert steps["settings"] == "ok"
 
 
-def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tmp_path: Path) -> None:
+def test_unhandled_error_logs_traceback_without_data(tmp_path: Path) -> None:
     code, out, err = run(["-c", FAILING], {}, tmp_path)
     assert code == 1
     assert out == ""
@@ -51,6 +51,6 @@ def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tm
 
 @posix_processes
 def test_crash_of_the_interpreter_is_in_the_log(tmp_path: Path) -> None:
-    killed = subprocess.run([sys.executable, "-c", KILLED], env={"HOME": str(tmp_path)}, capture_output=True)
-    assert killed.returncode < 0
+    process = subprocess.run([sys.executable, "-c", KILLED], env={"HOME": str(tmp_path)}, capture_output=True)
+    assert process.returncode < 0
     assert "Segmentation fault" in (tmp_path / LOG).read_text()

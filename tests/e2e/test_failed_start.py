@@ -1,4 +1,4 @@
-"""A start that fails is noticed: by the user, and by the smoke tests."""
+"""Startup failures are visible to users and to the smoke tests."""
 
 import os
 import subprocess
@@ -119,7 +119,7 @@ def test_scripts_still_get_their_exit_code(tmp_path: Path, arguments: list[str],
 
 @posix_processes
 @pytest.mark.parametrize("stream", [0, 1, 2], ids=["stdin", "stdout", "stderr"])
-def test_with_any_terminal_the_program_ends(tmp_path: Path, stream: int) -> None:
+def test_exits_if_any_terminal_is_attached(tmp_path: Path, stream: int) -> None:
     controller, terminal = os.openpty()
     stdin, stdout, stderr = (terminal if number == stream else subprocess.DEVNULL for number in range(3))
     command = [sys.executable, "-c", PRINT_BANNER, "missing.helios"]

@@ -1,4 +1,4 @@
-"""`helios-gateway` as one runs it: a process of its own, its configuration, its signals and what it writes."""
+"""`helios-gateway` as a subprocess: configuration, signals and output."""
 
 import asyncio
 import json
@@ -43,7 +43,7 @@ class Machine:
 
     def run(self, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
         """Run a command that ends by itself; no run may ever show a traceback."""
-        done = subprocess.run(
+        result = subprocess.run(
             [*COMMAND, *map(str, arguments)],
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -51,15 +51,15 @@ class Machine:
             timeout=DEADLINE_S,
             env=self.variables(),
         )
-        assert "Traceback" not in done.stderr, done.stderr
-        return done
+        assert "Traceback" not in result.stderr, result.stderr
+        return result
 
     def add_account(self, name: str, password: str, *arguments: str) -> None:
         """Add it, as an administrator would."""
         secret = self.home / "password"
         secret.write_text(password)
-        done = self.run("user", "add", name, "--password-file", secret, *arguments)
-        assert done.returncode == 0, done.stderr
+        result = self.run("user", "add", name, "--password-file", secret, *arguments)
+        assert result.returncode == 0, result.stderr
 
     @asynccontextmanager
     async def serving(self, *arguments: str | Path) -> "AsyncIterator[Process]":
@@ -89,12 +89,12 @@ class Machine:
 
     def variables(self) -> dict[str, str]:
         """The environment: this machine's, without what might configure a gateway."""
-        kept = {
+        inherited_env = {
             name: value
             for name, value in os.environ.items()
             if not name.startswith(("HELIOS_", "XDG_", "NOTIFY_", "WATCHDOG_"))
         }
-        return kept | {"HOME": str(self.home), "PYTHONUNBUFFERED": "1"} | self.environment
+        return inherited_env | {"HOME": str(self.home), "PYTHONUNBUFFERED": "1"} | self.environment
 
 
 class Process:
@@ -119,10 +119,10 @@ class Process:
     async def wait_for_line(self, is_it: Callable[[str], bool]) -> str:
         """Wait for a line."""
         async with asyncio.timeout(DEADLINE_S), self._more:
-            while not (found := [line for line in self.lines if is_it(line)]):
+            while not (matches := [line for line in self.lines if is_it(line)]):
                 assert self.child.returncode is None, self.lines
                 await self._more.wait()
-        return found[0]
+        return matches[0]
 
     @property
     def url(self) -> str:
@@ -137,9 +137,9 @@ class Process:
 
     async def open(self, account: dict[str, str] | None = None) -> aiohttp.ClientWebSocketResponse[bool]:
         """A socket that has had its first status; its token travels in the query, as a browser's does."""
-        opened = await self.http.ws_connect(f"{self.url}/ws/cluster?token={await self.log_in(account)}")
-        assert (await opened.receive_json(timeout=DEADLINE_S))["type"] == "status"
-        return opened
+        ws = await self.http.ws_connect(f"{self.url}/ws/cluster?token={await self.log_in(account)}")
+        assert (await ws.receive_json(timeout=DEADLINE_S))["type"] == "status"
+        return ws
 
     async def end(self, number: signal.Signals = signal.SIGTERM) -> int:
         """Send a signal and wait for the end; the exit code."""
@@ -153,27 +153,27 @@ def machine(tmp_path: Path) -> Machine:
 
 
 def test_check_config_accepts_a_valid_configuration(machine: Machine) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        file = machine.write(f"[server]\nport = {taken.getsockname()[1]}\n")
-        done = machine.run("--config", file, "--check-config")
-    assert done.returncode == 0
-    assert done.stdout == f"helios-gateway: {file} is valid\n"
-    assert done.stderr == ""
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        file = machine.write(f"[server]\nport = {listener.getsockname()[1]}\n")
+        result = machine.run("--config", file, "--check-config")
+    assert result.returncode == 0
+    assert result.stdout == f"helios-gateway: {file} is valid\n"
+    assert result.stderr == ""
 
 
 def test_invalid_configuration_prints_one_line_and_exits_with_2(machine: Machine) -> None:
     file = machine.write("[server]\nprot = 8080\n")
     for arguments in (("--config", file, "--check-config"), ("--config", file)):
-        done = machine.run(*arguments)
-        assert done.returncode == 2
-        assert done.stdout == ""
-        assert done.stderr == f"helios-gateway: {file}, line 2: Unknown key “prot”; did you mean “port”?\n"
+        result = machine.run(*arguments)
+        assert result.returncode == 2
+        assert result.stdout == ""
+        assert result.stderr == f"helios-gateway: {file}, line 2: Unknown key “prot”; did you mean “port”?\n"
 
 
 def test_printed_configuration_is_valid(machine: Machine) -> None:
-    printed = machine.run("--print-config")
-    assert printed.returncode == 0
-    assert machine.run("--config", machine.write(printed.stdout), "--check-config").returncode == 0
+    result = machine.run("--print-config")
+    assert result.returncode == 0
+    assert machine.run("--config", machine.write(result.stdout), "--check-config").returncode == 0
 
 
 def write_privately(key: trustme.Blob, path: Path) -> None:
@@ -182,26 +182,26 @@ def write_privately(key: trustme.Blob, path: Path) -> None:
 
 
 def test_process_needs_accounts_and_tls_for_other_machines(machine: Machine) -> None:
-    issued = trustme.CA().issue_cert("localhost")
-    write_privately(issued.private_key_and_cert_chain_pem, machine.home / "both.pem")
+    certificate = trustme.CA().issue_cert("localhost")
+    write_privately(certificate.private_key_and_cert_chain_pem, machine.home / "both.pem")
     tls = '[tls]\ncertificate = "both.pem"\nkey = "both.pem"\n'
     server = '[server]\nhost = "0.0.0.0"\nallowed_hosts = ["gateway.example"]\n'
     file = machine.write(server + tls)
-    done = machine.run("--config", file)
-    assert done.returncode == 2
-    assert "refusing to serve on 0.0.0.0: the demo passwords are public" in done.stderr
+    result = machine.run("--config", file)
+    assert result.returncode == 2
+    assert "refusing to serve on 0.0.0.0: the demo passwords are public" in result.stderr
     machine.add_account("root", "correct horse battery", "--role", "admin")
     assert machine.run("--config", file, "--check-config").returncode == 0
-    done = machine.run("--config", machine.write(server))
-    assert done.returncode == 2
-    assert "refusing to serve on 0.0.0.0 without TLS" in done.stderr
+    result = machine.run("--config", machine.write(server))
+    assert result.returncode == 2
+    assert "refusing to serve on 0.0.0.0 without TLS" in result.stderr
     assert machine.run("--config", machine.write(server + "behind_proxy = true\n"), "--check-config").returncode == 0
 
 
 async def test_sighup_applies_access_rules_without_dropping_sockets(machine: Machine) -> None:
     file = machine.write("")
     async with machine.serving("--config", file) as process:
-        opened = await process.open()
+        ws = await process.open()
         viewer = {"username": "viewer", "password": "viewer123"}
         with pytest.raises(aiohttp.WSServerHandshakeError):
             await process.open(viewer)
@@ -210,15 +210,15 @@ async def test_sighup_applies_access_rules_without_dropping_sockets(machine: Mac
         result = await process.wait_for_line(lambda line: "restart helios-gateway" in line)
         assert result.endswith("restart helios-gateway to apply changes to cluster.nodes\n")
         await (await process.open(viewer)).close()
-        assert await is_alive(opened)
+        assert await is_alive(ws)
         # The level is another one, too.
         await process.wait_for_line(lambda line: "POST /api/auth/login 200" in line)
         machine.write("[acess]\n")
         process.child.send_signal(signal.SIGHUP)
         result = await process.wait_for_line(lambda line: "stays in use" in line)
         assert result.endswith(f"{file}, line 1: Unknown key “acess”; did you mean “access”?\n")
-        assert await is_alive(opened)
-        await opened.close()
+        assert await is_alive(ws)
+        await ws.close()
         assert await process.end() == 0
 
 
@@ -254,9 +254,9 @@ async def test_json_logs_have_one_object_per_line_and_no_secrets(machine: Machin
     file = machine.write('[log]\nlevel = "debug"\nformat = "json"\n')
     async with machine.serving("--config", file) as process:
         token = await process.log_in()
-        opened = await process.open()
-        assert await is_alive(opened)
-        await opened.close()
+        ws = await process.open()
+        assert await is_alive(ws)
+        await ws.close()
         assert await process.log_in({"username": "admin", "password": "wrong-secret"}) == 401
         async with process.http.get(f"{process.url}/nowhere?token={token}&password=query-secret") as answer:
             assert answer.status == 404
@@ -270,20 +270,20 @@ async def test_json_logs_have_one_object_per_line_and_no_secrets(machine: Machin
         assert await process.end() == 0
     records = [json.loads(line) for line in process.lines]
     assert all({"at", "level", "logger", "message"} <= set(record) for record in records)
-    asked = next(record for record in records if record.get("path") == "/nowhere")
-    assert asked["method"] == "GET"
-    assert asked["status"] == 404
-    assert asked["remote"] == "127.0.0.1"
-    written = "".join(process.lines).replace("admin/admin123", "")
+    request_record = next(record for record in records if record.get("path") == "/nowhere")
+    assert request_record["method"] == "GET"
+    assert request_record["status"] == 404
+    assert request_record["remote"] == "127.0.0.1"
+    output = "".join(process.lines).replace("admin/admin123", "")
     for secret in (token, token[-20:], "admin123", "-secret", "token="):
-        assert secret not in written
+        assert secret not in output
 
 
 async def test_first_account_disables_the_demo_accounts_of_a_process(machine: Machine) -> None:
     async with machine.serving() as process:
-        opened = await process.open()
+        ws = await process.open()
         machine.add_account("root", "correct horse battery", "--role", "admin")
-        assert (await close_of(opened))[0] == 4403
+        assert (await close_of(ws))[0] == 4403
         assert await process.log_in() == 401
         await (await process.open({"username": "root", "password": "correct horse battery"})).close()
 

@@ -1,4 +1,4 @@
-"""Commands on a stranger's recording, as real processes: they end, in little memory, and obey signals."""
+"""Commands that read a malicious recording terminate, use bounded memory and respond to signals."""
 
 import os
 import signal
@@ -53,7 +53,7 @@ def start(program: list[str], command: str, path: Path, folder: Path) -> subproc
 
 @linux_proc
 @pytest.mark.parametrize("command", COMMANDS)
-def test_recording_that_inflates_too_much_takes_little_memory(inflating: Path, tmp_path: Path, command: str) -> None:
+def test_decompression_bomb_uses_little_memory(inflating: Path, tmp_path: Path, command: str) -> None:
     measuring = (
         "import atexit, pathlib, runpy;"
         "atexit.register(lambda: print(pathlib.Path('/proc/self/status').read_text()));"

@@ -20,9 +20,9 @@ Shell = Any  # the class is in conftest, which cannot be imported
 
 
 def info_of(shell: Shell, path: Path) -> dict[str, Any]:
-    done = shell.run("info", str(path), "--json", "--check")
-    assert done.returncode == 0, done.stderr
-    record: dict[str, Any] = json.loads(done.stdout)
+    result = shell.run("info", str(path), "--json", "--check")
+    assert result.returncode == 0, result.stderr
+    record: dict[str, Any] = json.loads(result.stdout)
     assert record["integrity"] == {"ok": True, "faults": []}
     return record
 
@@ -69,15 +69,15 @@ def test_recording_is_readable_after_a_kill(shell: Shell, tmp_path: Path) -> Non
         wait_until(lambda: observations_in(path) > 30)
         process.kill()
         process.communicate(timeout=60)
-    kept = observations_in(path)
+    observations = observations_in(path)
     record = info_of(shell, path)
     assert not record["ended_well"]
-    assert record["observations"] == kept
+    assert record["observations"] == observations
     lines = shell.run("tail", str(path), "--json", "--periodic").stdout.splitlines()
     assert len(lines) == record["events"] > 0
-    whole = tmp_path / "b.helios"
-    assert shell.run("trim", str(path), "--last", "1d", "--out", str(whole)).returncode == 0
-    assert info_of(shell, whole)["events"] == record["events"]
+    complete_path = tmp_path / "b.helios"
+    assert shell.run("trim", str(path), "--last", "1d", "--out", str(complete_path)).returncode == 0
+    assert info_of(shell, complete_path)["events"] == record["events"]
 
 
 def test_full_disk_is_reported_and_the_recording_is_readable(shell: Shell, tmp_path: Path) -> None:
@@ -88,10 +88,10 @@ def test_full_disk_is_reported_and_the_recording_is_readable(shell: Shell, tmp_p
 
     # Compiled modules cannot be written with such a limit.
     shell.environment = {"PYTHONDONTWRITEBYTECODE": "1"}
-    done = shell.run_for(6, "record", "--demo", "--speed", "50", "--force", "--out", str(path), before=shrink, code=1)
-    assert done.returncode == 1, done.stderr
-    assert "not recording: " in done.stderr
-    assert "could not be saved" in done.stderr.splitlines()[-1]
+    result = shell.run_for(6, "record", "--demo", "--speed", "50", "--force", "--out", str(path), before=shrink, code=1)
+    assert result.returncode == 1, result.stderr
+    assert "not recording: " in result.stderr
+    assert "could not be saved" in result.stderr.splitlines()[-1]
     record = info_of(shell, path)
     assert record["events"] == len(shell.run("tail", str(path), "--periodic").stdout.splitlines()) > 0
 
@@ -102,7 +102,7 @@ def test_new_files_are_private_with_any_umask(shell: Shell, tmp_path: Path) -> N
     open_to_all = partial(os.umask, 0)
     assert shell.run_for(1, "record", "--demo", "--force", "--out", str(recording), before=open_to_all).returncode == 0
     # An export has no chmod of its own, so its mode is that of its creation.
-    done = shell.run("export", str(recording), "--format", "csv", "--out", str(table), before=open_to_all)
-    assert done.returncode == 0, done.stderr
-    created = [recording, table, *shell.home.rglob("*")]
-    assert [path for path in created if path.stat().st_mode & 0o077] == []
+    result = shell.run("export", str(recording), "--format", "csv", "--out", str(table), before=open_to_all)
+    assert result.returncode == 0, result.stderr
+    new_files = [recording, table, *shell.home.rglob("*")]
+    assert [path for path in new_files if path.stat().st_mode & 0o077] == []

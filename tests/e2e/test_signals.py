@@ -72,6 +72,6 @@ asyncio.run(main())
 
 @posix_processes
 def test_repeated_sigterm_lets_a_command_finish_its_files() -> None:
-    ended = subprocess.run([sys.executable, "-c", TWICE], capture_output=True, text=True, timeout=DEADLINE_S)
-    assert ended.stdout == "finished\n"
-    assert ended.stderr == ""
+    process = subprocess.run([sys.executable, "-c", TWICE], capture_output=True, text=True, timeout=DEADLINE_S)
+    assert process.stdout == "finished\n"
+    assert process.stderr == ""

@@ -1,4 +1,4 @@
-"""A second start of the desktop app passes its request to the first one, if that one responds."""
+"""A second launch forwards its request to the running instance, if that instance responds."""
 
 import signal
 import subprocess
@@ -51,7 +51,7 @@ def start_again(shell: Shell, *arguments: str) -> subprocess.CompletedProcess[st
     return subprocess.run(command, env=shell._environment(), capture_output=True, text=True)
 
 
-def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, data: Path) -> None:
+def test_second_launch_opens_cluster_in_first(shell: Shell, data: Path) -> None:
     with running(shell, "--demo") as first:
         wait_until(lambda: is_connected(shell))
         second = start_again(shell, "http://127.0.0.1:9")
@@ -63,7 +63,7 @@ def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, da
         assert next(data.glob("*.socket")).stat().st_mode & 0o077 == 0
 
 
-def test_a_start_without_response_from_the_first_instance_is_normal(shell: Shell, data: Path) -> None:
+def test_launch_proceeds_if_first_is_unresponsive(shell: Shell, data: Path) -> None:
     with running(shell) as first:
         wait_until(lambda: has_socket(data))
         first.send_signal(signal.SIGSTOP)

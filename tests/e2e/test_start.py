@@ -1,4 +1,4 @@
-"""Which modules a start loads, and the options that exit at once."""
+"""Modules imported at startup, and options that exit immediately."""
 
 import os
 import subprocess
@@ -54,16 +54,16 @@ def run(program: str) -> list[str]:
 
 
 def test_version_option_loads_no_large_modules() -> None:
-    version, loaded, _end = run(VERSION)
+    version, modules, _end = run(VERSION)
     assert version.startswith("helios-desktop ")
-    assert loaded == "[]"
+    assert modules == "[]"
 
 
 @pytest.mark.slow
 @needs_qt
-def test_window_and_commands_load_the_http_client_only_when_they_need_it() -> None:
-    loaded, _end = run(MODULES)
-    assert loaded == "[]"
+def test_http_client_is_imported_lazily() -> None:
+    modules, _end = run(MODULES)
+    assert modules == "[]"
 
 
 @pytest.mark.slow
@@ -83,6 +83,6 @@ def test_closed_pipe_is_not_an_error(option: str) -> None:
     reader, writer = os.pipe()
     os.close(reader)
     with os.fdopen(writer, "wb") as pipe:
-        done = subprocess.run([sys.executable, "-m", "helios_desktop", option], stdout=pipe, stderr=subprocess.PIPE)
-    assert done.returncode == 0
-    assert done.stderr == b""
+        process = subprocess.run([sys.executable, "-m", "helios_desktop", option], stdout=pipe, stderr=subprocess.PIPE)
+    assert process.returncode == 0
+    assert process.stderr == b""

@@ -22,32 +22,32 @@ def test_tail_of_the_demo_has_events_of_all_nodes(shell: Shell) -> None:
     def is_complete(output: str) -> bool:
         return all(f'"reported_by":"{node}"' in output for node in NODES) and '"type":"latency"' in output
 
-    done = shell.run_for(3, "tail", "--demo", "--seed", "1", "--json", "--periodic", until=is_complete)
-    assert done.returncode == 0, done.stderr
-    records = [json.loads(line) for line in done.stdout.splitlines()]
+    process = shell.run_for(3, "tail", "--demo", "--seed", "1", "--json", "--periodic", until=is_complete)
+    assert process.returncode == 0, process.stderr
+    records = [json.loads(line) for line in process.stdout.splitlines()]
     keys = {"type", "severity", "node", "timestamp", "received_at", "reported_by", "summary", "data"}
     assert all(keys <= record.keys() <= keys | {"extra", "derived", "evidence", "interval"} for record in records)
     statuses = [record for record in records if record["type"] == "status"]
     assert {record["data"]["node_id"] for record in statuses} == {"node1", "node2", "node3"}
     assert {record["reported_by"] for record in statuses} == {"node1", "node2", "node3"}
-    guide = {"node_id", "state", "term", "commit_index", "last_applied", "leader", "peers"}
-    assert all(record["data"].keys() == guide for record in statuses)
+    protocol_keys = {"node_id", "state", "term", "commit_index", "last_applied", "leader", "peers"}
+    assert all(record["data"].keys() == protocol_keys for record in statuses)
     assert any(record["type"] == "latency" for record in records)
     assert all(record["evidence"] for record in records if record.get("derived"))
-    assert "is leader in term" in done.stderr
-    heads = [line.split(":")[0].strip() for line in done.stderr.splitlines()]
+    assert "is leader in term" in process.stderr
+    heads = [line.split(":")[0].strip() for line in process.stderr.splitlines()]
     assert heads == ["helios-desktop", "node1", "node2", "node3"]
 
 
 def test_tail_of_a_gateway_with_password(shell: Shell, gateway: str) -> None:
     shell.environment = ADMIN
-    done = shell.run_for(2, "tail", gateway, "--user", "admin", "--periodic")
-    assert done.returncode == 0, done.stderr
-    lines = done.stdout.splitlines()
-    assert "\x1b" not in done.stdout
+    process = shell.run_for(2, "tail", gateway, "--user", "admin", "--periodic")
+    assert process.returncode == 0, process.stderr
+    lines = process.stdout.splitlines()
+    assert "\x1b" not in process.stdout
     assert any("  status " in line and "node1" in line for line in lines)
     assert len({line.index(" connection ") for line in lines if " connection " in line}) == 1
-    assert "admin123" not in done.stdout + done.stderr
+    assert "admin123" not in process.stdout + process.stderr
 
 
 def test_ctrl_c_stops_tail_with_a_summary(shell: Shell) -> None:
@@ -75,23 +75,23 @@ def test_closed_pipe_is_not_an_error(shell: Shell) -> None:
 def test_output_on_full_disk_is_an_error(shell: Shell, tmp_path: Path) -> None:
     # Not /dev/full: in a container without it, this would create a normal file, and the command would never end.
     with (tmp_path / "events").open("wb") as full:
-        done = shell.run(
+        process = shell.run(
             "tail", "--demo", stdout=full, before=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (0, 0))
         )
-    assert done.returncode == 1
-    assert "Cannot write the output" in done.stderr
-    assert len(done.stderr.splitlines()) == 1
+    assert process.returncode == 1
+    assert "Cannot write the output" in process.stderr
+    assert len(process.stderr.splitlines()) == 1
 
 
 def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Path) -> None:
     path = tmp_path / "events.csv"
-    done = shell.run_for(2, "export", "--demo", "--periodic", "--format", "csv", "--out", str(path))
-    assert done.returncode == 0, done.stderr
+    process = shell.run_for(2, "export", "--demo", "--periodic", "--format", "csv", "--out", str(path))
+    assert process.returncode == 0, process.stderr
     with path.open(encoding="utf-8-sig", newline="") as file:
         rows = list(csv.DictReader(file))
     assert any(row["type"] == "status" for row in rows)
     assert all(row["time_zone"] in ("UTC+01:00", "UTC+02:00") for row in rows)
-    assert f"{len(rows)} rows in {path}" in done.stderr
+    assert f"{len(rows)} rows in {path}" in process.stderr
 
 
 def test_ctrl_c_saves_what_an_export_has_recorded(shell: Shell, tmp_path: Path, own_gateway: str) -> None:
@@ -108,6 +108,6 @@ def test_ctrl_c_saves_what_an_export_has_recorded(shell: Shell, tmp_path: Path, 
 
 
 def test_closed_streams_are_not_an_error(shell: Shell) -> None:
-    for closed in (1, 2):
-        done = shell.run_for(1, "tail", "--demo", before=partial(os.close, closed))
-        assert done.returncode == 0
+    for descriptor in (1, 2):
+        process = shell.run_for(1, "tail", "--demo", before=partial(os.close, descriptor))
+        assert process.returncode == 0

@@ -95,9 +95,9 @@ def test_commands_write_no_control_characters_from_clusters(shell: Shell, hostil
         ((f"--{HOSTILE}",), 2),
     ]
     for arguments, code in commands:
-        done = shell.run(*map(str, arguments))
-        assert done.returncode == code, done.stderr
-        assert CONTROL.findall(done.stdout + done.stderr) == [], arguments
+        result = shell.run(*map(str, arguments))
+        assert result.returncode == code, result.stderr
+        assert CONTROL.findall(result.stdout + result.stderr) == [], arguments
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The app under a real compositor without a screen (sway), and notifications with a real service (mako)."""
+"""The app under a headless compositor (sway), with a real notification service (mako)."""
 
 import json
 import os
@@ -91,9 +91,7 @@ def environment(shell: Shell, runtime: Path) -> Iterator[dict[str, str]]:
         }
 
 
-def test_demo_opens_uses_the_activation_token_of_a_second_start_and_closes(
-    shell: Shell, runtime: Path, environment: dict[str, str]
-) -> None:
+def test_demo_uses_activation_token_and_closes(shell: Shell, runtime: Path, environment: dict[str, str]) -> None:
     trace = shell.home / "trace"
     with (
         trace.open("wb") as errors,
@@ -101,8 +99,8 @@ def test_demo_opens_uses_the_activation_token_of_a_second_start_and_closes(
     ):
         wait_until(lambda: is_connected(shell) or app.poll() is not None)
         assert app.poll() is None, trace.read_text("utf-8")
-        shown = [("helios-desktop", "Simulated cluster [DEMO] · Helios")]
-        wait_until(lambda: windows(swaymsg(runtime, "--type", "get_tree")) == shown)
+        expected_windows = [("helios-desktop", "Simulated cluster [DEMO] · Helios")]
+        wait_until(lambda: windows(swaymsg(runtime, "--type", "get_tree")) == expected_windows)
 
         environment["XDG_ACTIVATION_TOKEN"] = "from-the-launcher"
         subprocess.run([sys.executable, "-c", SECOND_START], env=environment, check=True)

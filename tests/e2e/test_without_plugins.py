@@ -1,4 +1,4 @@
-"""Without its plugin, etcd is not offered, and what is etcd's is refused with a sentence."""
+"""Without the etcd plugin, etcd is not offered and etcd-specific input is rejected with a message."""
 
 from pathlib import Path
 
@@ -37,7 +37,7 @@ print([choice.title for choice in form.choices.buttons], form.choice.title)
         (["incidents", "{}/etcd.helios"], "is a recording of etcd, which this installation cannot read."),
     ],
 )
-def test_what_is_etcds_is_refused(arguments: list[str], sentence: str, tmp_path: Path) -> None:
+def test_etcd_input_is_rejected(arguments: list[str], sentence: str, tmp_path: Path) -> None:
     write_example(tmp_path / "etcd.helios")
     code, _out, err = run(["-c", PROGRAM, *(word.format(tmp_path) for word in arguments)], {}, tmp_path)
     assert code != 0

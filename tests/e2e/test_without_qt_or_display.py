@@ -26,7 +26,7 @@ def test_commands_work_without_qt(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_window_without_qt_says_how_to_get_it(tmp_path: Path) -> None:
+def test_window_without_qt_gives_install_hint(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITHOUT_QT], {"DISPLAY": ":99"}, tmp_path)
     assert code == 1
     assert "uv tool install ." in err
@@ -70,7 +70,7 @@ def test_window_names_the_missing_system_library(tmp_path: Path, display: str, l
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere Qt needs no system libraries")
-def test_cluster_without_a_system_library_is_shown_in_the_terminal(tmp_path: Path) -> None:
+def test_missing_library_falls_back_to_terminal(tmp_path: Path) -> None:
     program = ["-c", WITH_LIBRARIES, "libGL.so.1", "http://127.0.0.1:1", "--user", "ada"]
     _, _, err = run(program, {"DISPLAY": ":99"}, tmp_path)
     assert "missing: libGL.so.1." in err
@@ -88,7 +88,7 @@ def test_window_without_display_suggests_alternatives(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
-def test_misspelled_command_without_display_suggests_the_command(tmp_path: Path) -> None:
+def test_typo_without_display_suggests_command(tmp_path: Path) -> None:
     code, _, err = run(["-m", "helios_desktop", "docter"], {}, tmp_path)
     assert code == 1
     assert ("“doctor”" in err) is True
@@ -96,7 +96,7 @@ def test_misspelled_command_without_display_suggests_the_command(tmp_path: Path)
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
-def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: Path) -> None:
+def test_etcd_argument_is_not_treated_as_typo(tmp_path: Path) -> None:
     endpoint = {"ETCDCTL_ENDPOINTS": "http://no-such-host.invalid:1", "RES_OPTIONS": "timeout:1 attempts:1"}
     code, _, err = run(["-m", "helios_desktop", "etcd"], endpoint, tmp_path)
     assert code == 3
@@ -236,7 +236,7 @@ def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @needs_qt
-def test_first_picture_of_the_demo_does_not_ask_to_start_it(tmp_path: Path) -> None:
+def test_first_demo_screenshot_has_no_start_prompt(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS, "--demo"], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
     assert code == 0
     assert out.splitlines()[0] == "Starting the demo…"

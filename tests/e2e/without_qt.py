@@ -1,4 +1,4 @@
-"""Runs the program in a process of its own, also without Qt."""
+"""Run the application in a subprocess, optionally without Qt."""
 
 import subprocess
 import sys
@@ -16,7 +16,7 @@ sys.exit(main())
 
 
 def run(program: list[str], environment: dict[str, str], folder: Path, for_s: float = 180) -> tuple[int, str, str]:
-    done = subprocess.run(
+    process = subprocess.run(
         [sys.executable, *program],
         env=bare_environment(folder) | environment,
         cwd=folder,
@@ -25,5 +25,5 @@ def run(program: list[str], environment: dict[str, str], folder: Path, for_s: fl
         encoding="utf-8",
         timeout=for_s,
     )
-    assert "Traceback" not in done.stderr, done.stderr
-    return done.returncode, done.stdout, done.stderr
+    assert "Traceback" not in process.stderr, process.stderr
+    return process.returncode, process.stdout, process.stderr

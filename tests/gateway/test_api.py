@@ -64,23 +64,23 @@ async def client(
 ) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
     async with aiohttp.ClientSession(url, connector=aiohttp.TCPConnector(ssl=tls), raise_for_status=True) as http:
         login = await http.post("/api/auth/login", json={"username": user, "password": PASSWORD})
-        async with http.ws_connect(f"/ws/cluster?token={(await login.json())['token']}{query}") as connected:
-            yield connected
+        async with http.ws_connect(f"/ws/cluster?token={(await login.json())['token']}{query}") as ws:
+            yield ws
 
 
-async def received(connected: aiohttp.ClientWebSocketResponse, *types: str) -> Any:
-    while (message := await connected.receive_json())["type"] not in types:
+async def received(ws: aiohttp.ClientWebSocketResponse, *types: str) -> Any:
+    while (message := await ws.receive_json())["type"] not in types:
         pass
     return message
 
 
 @pytest.mark.parametrize("query", ["", "&node=node1"])
-async def test_messages_of_the_guide_arrive_as_given_and_unmarked(gateway: NodeGateway, query: str) -> None:
-    async with client(gateway.url, query) as connected:
-        messages = [await received(connected, "status"), await received(connected, "latency")]
+async def test_protocol_messages_arrive_unmodified(gateway: NodeGateway, query: str) -> None:
+    async with client(gateway.url, query) as ws:
+        messages = [await received(ws, "status"), await received(ws, "latency")]
         for message_type in PUBLISHED:
             gateway.publish(message_type, EXAMPLES[message_type])
-            messages.append(await received(connected, *PUBLISHED))
+            messages.append(await received(ws, *PUBLISHED))
     assert [message["type"] for message in messages] == ["status", "latency", *PUBLISHED]
     for message in messages:
         assert message["data"] == EXAMPLES[message["type"]]
@@ -99,12 +99,12 @@ async def test_messages_of_the_guide_arrive_as_given_and_unmarked(gateway: NodeG
     ],
 )
 async def test_wrong_key_raises_and_is_not_sent(gateway: NodeGateway, message_type: str, data: Any, text: str) -> None:
-    async with client(gateway.url) as connected:
-        await received(connected, "status")
+    async with client(gateway.url) as ws:
+        await received(ws, "status")
         with pytest.raises(ValueError, match=text):
             gateway.publish(message_type, data)
         gateway.publish("custom_metrics", {"deleted": None})
-        assert (await received(connected, *PUBLISHED))["data"] == {"deleted": None}
+        assert (await received(ws, *PUBLISHED))["data"] == {"deleted": None}
 
 
 @pytest.mark.parametrize(
@@ -127,31 +127,31 @@ def test_wrong_option_is_refused_at_the_start(options: dict[str, Any], text: str
         pass
 
 
-async def test_failing_status_function_is_an_error_for_clients_and_one_entry_in_the_log(
+async def test_failing_status_sends_error_and_logs_once(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     statuses: dict[str, object] = {}
     with node_gateway(lambda: statuses["secret"]) as gateway:
         for _attempt in range(2):
-            async with client(gateway.url) as connected:
-                assert (await connected.receive_json())["data"] == EXAMPLES["error"]
+            async with client(gateway.url) as ws:
+                assert (await ws.receive_json())["data"] == EXAMPLES["error"]
         statuses["secret"] = EXAMPLES["status"]
-        async with client(gateway.url) as connected:
-            assert (await connected.receive_json())["type"] == "status"
+        async with client(gateway.url) as ws:
+            assert (await ws.receive_json())["type"] == "status"
     assert [record.name for record in caplog.records if record.exc_info] == ["helios_gateway.node.backend"]
 
 
-async def test_status_of_none_is_logged_again_once_the_function_has_worked(caplog: pytest.LogCaptureFixture) -> None:
+async def test_none_status_is_logged_again_after_recovery(caplog: pytest.LogCaptureFixture) -> None:
     statuses: list[object] = [None]
     with node_gateway(lambda: statuses[-1]) as gateway:
         for status in (None, EXAMPLES["status"], None):
             statuses.append(status)
-            async with client(gateway.url) as connected:
-                assert (await connected.receive_json())["type"] == ("status" if status else "error")
+            async with client(gateway.url) as ws:
+                assert (await ws.receive_json())["type"] == ("status" if status else "error")
     assert caplog.text.count("the status function failed") == 2
 
 
-def test_node_does_not_have_to_know_its_total_uptime() -> None:
+def test_total_uptime_is_optional() -> None:
     with node_gateway(uptime=lambda: EXAMPLES["uptime"] | {"total_uptime": None}) as gateway:
         assert gateway.url
 
@@ -171,40 +171,40 @@ async def test_threads_publish_in_order_while_a_function_waits() -> None:
 
     is_free.set()
     with node_gateway(latency=latency) as gateway:
-        async with client(gateway.url) as connected:
-            await received(connected, "status")
+        async with client(gateway.url) as ws:
+            await received(ws, "status")
             is_free.clear()
             is_called.clear()
             await asyncio.to_thread(is_called.wait)
             await asyncio.gather(*(asyncio.to_thread(publish_errors, name) for name in "abc"))
             is_free.set()
-            texts = [(await received(connected, "error"))["data"]["error"] for _error in range(300)]
+            texts = [(await received(ws, "error"))["data"]["error"] for _error in range(300)]
     for name in "abc":
         assert [int(text[1:]) for text in texts if text[0] == name] == list(range(100))
 
 
 @pytest.mark.slow
-async def test_last_message_arrives_before_the_gateway_ends_and_later_ones_are_dropped() -> None:
+async def test_shutdown_flushes_and_drops_later_messages() -> None:
     with node_gateway() as gateway:
-        async with client(gateway.url) as connected:
-            await received(connected, "status")
+        async with client(gateway.url) as ws:
+            await received(ws, "status")
             gateway.publish("error", {"error": "shutting down"})
             await asyncio.to_thread(gateway.__exit__)
             gateway.publish("error", {"error": "too late"})
-            texts = [message.json()["data"].get("error") async for message in connected]
+            texts = [message.json()["data"].get("error") async for message in ws]
     assert [text for text in texts if text] == ["shutting down"]
     assert "helios-gateway" not in [thread.name for thread in threading.enumerate()]
 
 
-async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
+async def test_viewer_over_tls_and_other_users_rejected() -> None:
     authority = trustme.CA()
     server = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     authority.issue_cert("127.0.0.1").configure_cert(server)
     authority.configure_trust(trusting)
     with node_gateway(tls=server, admins={}, viewers={"bob": PASSWORD}) as gateway:
-        async with client(gateway.url, user="bob", tls=trusting) as connected:
-            assert (await connected.receive_json())["type"] == "status"
+        async with client(gateway.url, user="bob", tls=trusting) as ws:
+            assert (await ws.receive_json())["type"] == "status"
         with pytest.raises(aiohttp.ClientResponseError, match="401"):
             async with client(gateway.url, user="admin", tls=trusting):
                 pass
@@ -237,40 +237,42 @@ async def test_viewer_watches_over_tls_and_other_users_cannot_log_in() -> None:
     ],
 )
 async def test_values_are_converted(gateway: NodeGateway, message_type: str, data: Any, sent: object) -> None:
-    async with client(gateway.url) as connected:
-        await received(connected, "status")
+    async with client(gateway.url) as ws:
+        await received(ws, "status")
         gateway.publish(message_type, data)
-        assert (await received(connected, *PUBLISHED))["data"] == sent
+        assert (await received(ws, *PUBLISHED))["data"] == sent
 
 
 @pytest.mark.parametrize("wrong", [{"term": -1}, {"term": math.nan}, {"new_state": "Shutdown"}])
 async def test_wrong_value_is_logged_once_and_skipped(
     gateway: NodeGateway, wrong: dict[str, object], caplog: pytest.LogCaptureFixture
 ) -> None:
-    async with client(gateway.url) as connected:
-        await received(connected, "status")
+    async with client(gateway.url) as ws:
+        await received(ws, "status")
         for change in (wrong, wrong, {}):
             gateway.publish("state_change", EXAMPLES["state_change"] | change)
-        assert (await received(connected, *PUBLISHED))["data"] == EXAMPLES["state_change"]
+        assert (await received(ws, *PUBLISHED))["data"] == EXAMPLES["state_change"]
     assert caplog.text.count(f"skipped state_change: `{next(iter(wrong))}`") == 1
 
 
 @pytest.mark.slow
 async def test_rpc_without_a_mean_does_not_hide_the_others() -> None:
-    unmeasured = {"count": 0, "avg_value_ms": math.nan, "min_value_ms": math.inf, "max_value_ms": 0}
-    with node_gateway(latency=lambda: {"aggregated": EXAMPLES["latency"]["aggregated"] | {"x": unmeasured}}) as gateway:
-        async with client(gateway.url) as connected:
-            assert (await received(connected, "latency"))["data"] == EXAMPLES["latency"]
+    empty_stats = {"count": 0, "avg_value_ms": math.nan, "min_value_ms": math.inf, "max_value_ms": 0}
+    with node_gateway(
+        latency=lambda: {"aggregated": EXAMPLES["latency"]["aggregated"] | {"x": empty_stats}}
+    ) as gateway:
+        async with client(gateway.url) as ws:
+            assert (await received(ws, "latency"))["data"] == EXAMPLES["latency"]
 
 
 async def test_peer_latency_is_sent() -> None:
     stats = EXAMPLES["latency"]["aggregated"]["append_entries"] | {f"p{rank}_value_ms": 3 for rank in (50, 90, 99)}
-    unmeasured = stats | {"avg_value_ms": math.nan}
-    peers = {2: {"append_entries": stats}, 3: {"append_entries": unmeasured}, 4: {"append_entries": None}}
+    empty_stats = stats | {"avg_value_ms": math.nan}
+    peers = {2: {"append_entries": stats}, 3: {"append_entries": empty_stats}, 4: {"append_entries": None}}
 
     with node_gateway(latency=lambda: {"aggregated": {"append_entries": stats}, "peers": peers}) as gateway:
-        async with client(gateway.url) as connected:
-            data = (await received(connected, "latency"))["data"]
+        async with client(gateway.url) as ws:
+            data = (await received(ws, "latency"))["data"]
 
     assert data["aggregated"] == {"append_entries": stats}
     assert data["peers"] == {"2": {"peer_id": "2", "append_entries": stats, "aggregated": stats}}
@@ -283,41 +285,41 @@ def test_peer_latency_requires_percentiles() -> None:
         pass
 
 
-async def test_client_that_connects_or_subscribes_later_gets_the_present_metrics() -> None:
+async def test_late_subscriber_gets_current_metrics() -> None:
     gateway = node_gateway()
     gateway.publish("custom_metrics", {"a": gauge(1), "b": gauge(2), "c": gauge(3)})
     with gateway:
         gateway.publish("custom_metrics", {"b": None})
-        async with client(gateway.url) as connected:
-            assert (await received(connected, "custom_metrics"))["data"] == {"a": gauge(1), "c": gauge(3)}
-            await connected.send_json({"type": "unsubscribe"})
-            await connected.send_json({"type": "ping"})
-            await received(connected, "pong")
+        async with client(gateway.url) as ws:
+            assert (await received(ws, "custom_metrics"))["data"] == {"a": gauge(1), "c": gauge(3)}
+            await ws.send_json({"type": "unsubscribe"})
+            await ws.send_json({"type": "ping"})
+            await received(ws, "pong")
             gateway.publish("custom_metrics", {"a": gauge(4)})
             gateway.publish("error", {"error": "the change is through"})
-            await received(connected, "error")
-            await connected.send_str(subscribe_frame(ALL_TOPICS))
-            present = await received(connected, "custom_metrics")
+            await received(ws, "error")
+            await ws.send_str(subscribe_frame(ALL_TOPICS))
+            present = await received(ws, "custom_metrics")
             assert (present["data"], present["resent"]) == ({"a": gauge(4), "c": gauge(3)}, True)
             gateway.publish("custom_metrics", {"a": gauge(5)})
-            assert "resent" not in await received(connected, "custom_metrics")
+            assert "resent" not in await received(ws, "custom_metrics")
 
 
 async def test_each_labelled_series_has_its_last_value_after_a_burst(
     gateway: NodeGateway, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     series = [gauge(1) | {"labels": {"queue": queue}} for queue in "ab"]
-    async with client(gateway.url) as connected:
-        await received(connected, "status")
+    async with client(gateway.url) as ws:
+        await received(ws, "status")
         with monkeypatch.context() as burst:
             burst.setattr("helios_gateway.api._MAX_WAITING", 0)
             for metric in series:
                 gateway.publish("custom_metrics", {"length": metric})
         gateway.publish("error", {"error": "the last message of the burst"})
-        assert (await received(connected, "custom_metrics"))["data"] == {"length": series}
+        assert (await received(ws, "custom_metrics"))["data"] == {"length": series}
 
 
-async def test_function_that_hangs_is_called_once_and_holds_up_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_hanging_function_runs_once_without_blocking(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_gateway.node.callback_runner.TIME_LIMIT_S", 0.01)
     lock = threading.Lock()
     callers: list[str] = []
@@ -329,16 +331,16 @@ async def test_function_that_hangs_is_called_once_and_holds_up_nothing(monkeypat
 
     with lock, node_gateway(status) as gateway:
         for _attempt in range(3):
-            async with client(gateway.url) as connected:
-                assert (await connected.receive_json())["data"] == EXAMPLES["error"]
+            async with client(gateway.url) as ws:
+                assert (await ws.receive_json())["data"] == EXAMPLES["error"]
     assert callers == ["helios-status"]
 
 
-def test_forked_process_is_told_once_and_leaves_the_gateway_alone(
+def test_fork_is_reported_once_and_spares_gateway(
     gateway: NodeGateway, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    with monkeypatch.context() as forked:
-        forked.setattr(os, "getpid", lambda: -1)
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "getpid", lambda: -1)
         gateway.publish("error", EXAMPLES["error"])
         gateway.publish("snapshot", EXAMPLES["snapshot"])
         gateway.__exit__()
@@ -347,9 +349,9 @@ def test_forked_process_is_told_once_and_leaves_the_gateway_alone(
 
 
 @pytest.mark.slow
-async def test_unfinished_headers_take_little_memory_and_the_monitor_stays(gateway: NodeGateway) -> None:
+async def test_unfinished_headers_use_bounded_memory(gateway: NodeGateway) -> None:
     header = b"GET / HTTP/1.1\r\n" + b"".join(b"x%d: %b\r\n" % (line, b"a" * 8_000) for line in range(120))
-    async with client(gateway.url) as connected:
+    async with client(gateway.url) as ws:
         with ExitStack() as stack:
             tracemalloc.start()
             stack.callback(tracemalloc.stop)
@@ -357,14 +359,14 @@ async def test_unfinished_headers_take_little_memory_and_the_monitor_stays(gatew
                 with suppress(ConnectionError):
                     address = "127.0.0.1", int(gateway.url.rpartition(":")[2])
                     stack.enter_context(socket.create_connection(address)).sendall(header)
-            await connected.send_json({"type": "ping"})
-            await received(connected, "pong")
+            await ws.send_json({"type": "ping"})
+            await received(ws, "pong")
             assert tracemalloc.get_traced_memory()[1] < 10_000_000
 
 
 def test_port_in_use_raises_in_the_caller() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(OSError, match="is in use"):
-        node_gateway(port=taken.getsockname()[1]).__enter__()
+    with socket.create_server(("127.0.0.1", 0)) as listener, pytest.raises(OSError, match="is in use"):
+        node_gateway(port=listener.getsockname()[1]).__enter__()
 
 
 @pytest.mark.slow
@@ -379,7 +381,7 @@ def test_serving_loads_neither_qt_nor_the_simulation() -> None:
 
 
 @pytest.mark.slow
-async def test_program_of_the_how_to_runs() -> None:
+async def test_how_to_example_runs() -> None:
     code = re.findall(r"```python\n(.*?)```", (DOCS / "how-to/own-node.md").read_text("utf-8"), re.DOTALL)[0]
     command = (sys.executable, "-u", "-c", code.replace("port=8090", "port=0"))
     environment = os.environ | {"HELIOS_PASSWORD": PASSWORD}
@@ -389,10 +391,10 @@ async def test_program_of_the_how_to_runs() -> None:
     assert node.stdin is not None
     assert node.stdout is not None
     try:
-        async with client((await node.stdout.readline()).decode().split()[-1]) as connected:
-            assert (await received(connected, "status"))["data"]["state"] == "Follower"
+        async with client((await node.stdout.readline()).decode().split()[-1]) as ws:
+            assert (await received(ws, "status"))["data"]["state"] == "Follower"
             node.stdin.write(b"\n")
-            assert (await received(connected, "state_change"))["data"]["new_state"] == "Leader"
+            assert (await received(ws, "state_change"))["data"]["new_state"] == "Leader"
     finally:
         node.kill()
         await node.communicate()
@@ -434,23 +436,23 @@ async def test_sidecar_serves_nomad_with_only_the_gateway_installed(python_of_a_
         )
         assert sidecar.stdout is not None
         try:
-            async with client((await sidecar.stdout.readline()).decode().split()[-1], user="admin") as connected:
-                status = (await received(connected, "status"))["data"]
+            async with client((await sidecar.stdout.readline()).decode().split()[-1], user="admin") as ws:
+                status = (await received(ws, "status"))["data"]
                 assert status["node_id"] == "127.0.1.1:4647"
                 assert status["peers"] == ["127.0.1.2:4647", "127.0.1.3:4647"]
                 await nomad.close()
-                assert (await received(connected, "error"))["data"] == EXAMPLES["error"]
+                assert (await received(ws, "error"))["data"] == EXAMPLES["error"]
         finally:
             sidecar.kill()
             await sidecar.communicate()
 
 
 @pytest.mark.slow
-async def test_gauge_that_became_nan_is_deleted_without_those_of_other_labels(gateway: NodeGateway) -> None:
+async def test_nan_gauge_deletes_only_its_own_series(gateway: NodeGateway) -> None:
     first, second = (gauge(1) | {"labels": {"shard": shard}} for shard in "12")
     gateway.publish("custom_metrics", {"a": [first, second], "b": first})
     gateway.publish("custom_metrics", dict.fromkeys("ab", first | {"value": math.nan}))
-    async with client(gateway.url) as connected:
-        assert (await received(connected, "custom_metrics"))["data"] == {"a": second}
+    async with client(gateway.url) as ws:
+        assert (await received(ws, "custom_metrics"))["data"] == {"a": second}
         gateway.publish("custom_metrics", {"a": second | {"value": math.nan}})
-        assert (await received(connected, "custom_metrics"))["data"] == {'a{shard="2"}': None}
+        assert (await received(ws, "custom_metrics"))["data"] == {'a{shard="2"}': None}

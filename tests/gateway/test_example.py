@@ -1,4 +1,4 @@
-"""The example behind `make cluster`, with one node. `test_real_cluster.py` watches three in the window."""
+"""The `make cluster` example with one node. `test_real_cluster.py` tests three nodes in the GUI."""
 
 import asyncio
 import os
@@ -39,31 +39,29 @@ def node(example: Any, cluster: Any, monkeypatch: pytest.MonkeyPatch) -> Iterato
     """A node whose Raft does not run."""
     configure = example.Cluster.configuration
     monkeypatch.setattr(example.Cluster, "configuration", lambda self, **more: configure(self, autoTick=False, **more))
-    made = example.Node(cluster, *cluster.names, 2)
-    yield made
-    made.raft.destroy()
+    example_node = example.Node(cluster, *cluster.names, 2)
+    yield example_node
+    example_node.raft.destroy()
 
 
 def test_node_publishes_its_candidacy_and_restores_its_snapshot(node: Any, tmp_path: Path) -> None:
-    published: dict[str, Any] = {}
-    node.gateway.publish = published.__setitem__
+    messages: dict[str, Any] = {}
+    node.gateway.publish = messages.__setitem__
     node.state_changed(0, 1)
-    assert published["state_change"] == {"old_state": "Follower", "new_state": "Candidate", "term": 1}
+    assert messages["state_change"] == {"old_state": "Follower", "new_state": "Candidate", "term": 1}
     path = tmp_path / "snapshot"
     raft_data = ((b"", 40, 3),)
     node.counter.set(7, _doApply=True)
     started_s = time.monotonic()
     node.write_snapshot(path, raft_data)
-    assert 0 <= published["snapshot"]["duration_ms"] <= (time.monotonic() - started_s) * 1000
-    assert published["snapshot"].items() >= {"index": 40, "term": 3, "size_bytes": path.stat().st_size}.items()
+    assert 0 <= messages["snapshot"]["duration_ms"] <= (time.monotonic() - started_s) * 1000
+    assert messages["snapshot"].items() >= {"index": 40, "term": 3, "size_bytes": path.stat().st_size}.items()
     node.counter.set(0, _doApply=True)
     assert node.read_snapshot(path) == raft_data
     assert node.counter.get() == 7
 
 
-def test_killed_node_is_reported_and_started_again_only_on_request(
-    example: Any, cluster: Any, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_killed_node_restarts_only_on_request(example: Any, cluster: Any, capsys: pytest.CaptureFixture[str]) -> None:
     def check() -> list[str]:
         supervisor.check()
         return re.findall(r"node1 (is process|has ended)", capsys.readouterr().out)
@@ -90,14 +88,14 @@ def test_killed_node_is_reported_and_started_again_only_on_request(
 def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     now_s = 100.0
     network = list[Any]()
-    delivered = list[str]()
+    deliveries = list[str]()
     monkeypatch.setattr(example, "time", SimpleNamespace(monotonic=lambda: now_s))
     monkeypatch.setattr(example.TimedTransport, "totals", {})
     monkeypatch.setattr(example.TimedTransport, "by_address", {})
     node.cluster.names["follower:1"] = "node2"
     monkeypatch.setattr(example.TCPTransport, "send", lambda _self, _node, message: network.append(message))
     leader, follower = (example.TimedTransport(node.raft, None, []) for _ in range(2))
-    leader.setOnMessageReceivedCallback(lambda _node, message: delivered.append(message["type"]))
+    leader.setOnMessageReceivedCallback(lambda _node, message: deliveries.append(message["type"]))
 
     def carry(sender: Any, message_type: str, receiver: Any, address: str = "follower:1") -> None:
         sender.send(None, {"type": message_type})
@@ -110,7 +108,7 @@ def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, mo
         now_s += took_s
         carry(follower, "next_node_idx", leader)
     carry(follower, "next_node_idx", leader, address="client")
-    assert delivered == ["next_node_idx"] * 5
+    assert deliveries == ["next_node_idx"] * 5
 
     totals = {"count": 3, "avg_value_ms": 500, "min_value_ms": 250, "max_value_ms": 750}
     stats = {"append_entries": totals | {"p50_value_ms": 500, "p90_value_ms": 750, "p99_value_ms": 750}}
@@ -121,19 +119,19 @@ def test_latency_is_the_round_trip_of_append_entries(example: Any, node: Any, mo
 
 
 @pytest.mark.slow
-async def test_printed_commands_work_and_a_closed_terminal_leaves_nothing_behind(tmp_path: Path) -> None:
+async def test_printed_commands_work_and_hangup_cleans_up(tmp_path: Path) -> None:
     async with running_example(tmp_path, "--nodes", "1") as running:
         async with aiohttp.ClientSession(f"http://{running.addresses}") as http:
             login = await http.post("/api/auth/login", json={"username": "admin", "password": "admin123"})
-            async with http.ws_connect(f"/ws/cluster?token={(await login.json())['token']}") as connected:
-                assert (await connected.receive_json())["data"]["state"] == "Leader"
-                while not (await connected.receive_json())["data"].get("writes_total", {}).get("value"):
+            async with http.ws_connect(f"/ws/cluster?token={(await login.json())['token']}") as ws:
+                assert (await ws.receive_json())["data"]["state"] == "Leader"
+                while not (await ws.receive_json())["data"].get("writes_total", {}).get("value"):
                     pass
-        killed = running.pids
+        old_pids = running.pids
         await running.kill("node1")
         await until(lambda: not running.can_write())
         running.start_again()
-        await until(lambda: running.pids != killed)
+        await until(lambda: running.pids != old_pids)
         os.kill(running.pids["node1"], signal.SIGSTOP)
         running.process.send_signal(signal.SIGHUP)
         assert await running.process.wait() == 0
@@ -145,13 +143,13 @@ async def test_printed_commands_work_and_a_closed_terminal_leaves_nothing_behind
 
 @pytest.mark.slow
 async def test_port_in_use_ends_the_cluster_with_advice(tmp_path: Path) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        async with running_example(tmp_path, "--nodes", "1", "--port", str(taken.getsockname()[1])) as running:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        async with running_example(tmp_path, "--nodes", "1", "--port", str(listener.getsockname()[1])) as running:
             assert await running.process.wait() == 1
     assert re.search(r"node1 cannot open the port of its gateway: .* Choose other ports", running.output)
 
 
 @pytest.mark.slow
-async def test_port_that_leaves_no_room_for_the_other_nodes_is_refused(tmp_path: Path) -> None:
+async def test_too_high_base_port_is_rejected(tmp_path: Path) -> None:
     async with running_example(tmp_path, "--port", "65534") as running:
         assert "--port must be between 1 and 65533" in running.output

@@ -60,7 +60,7 @@ async def test_each_running_node_has_a_port() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("iterations", range(5))
 @pytest.mark.parametrize("library", ["asyncio", "uvloop"])
-def test_connection_that_arrives_while_the_port_closes_is_closed(library: str, iterations: int) -> None:
+def test_connection_during_port_close_is_closed(library: str, iterations: int) -> None:
     with asyncio.Runner(loop_factory=pytest.importorskip(library).new_event_loop) as runner:
         runner.run(connect_while_the_port_closes(iterations))
     gc.collect()  # warns of a socket that was left open
@@ -83,17 +83,17 @@ async def test_closed_port_closes_only_its_own_sockets() -> None:
         def open_at(node: str, names: str) -> Any:
             return served.http.ws_connect(f"{ports[node].url}/ws/cluster?node={names}", headers=served.headers)
 
-        async with open_at("node1", "node2") as elsewhere, open_at("node2", "node1") as there:
-            await next_of(elsewhere, "status")
-            await next_of(there, "status")
+        async with open_at("node1", "node2") as node1_port_ws, open_at("node2", "node1") as node2_port_ws:
+            await next_of(node1_port_ws, "status")
+            await next_of(node2_port_ws, "status")
             await served.fault(fault="stop", node="node2")
             async with asyncio.timeout(60):
-                async for _ in there:
+                async for _ in node2_port_ws:
                     pass
-            assert there.close_code == 1001
-            await next_of(elsewhere, "error")
-            await elsewhere.send_str('{"type":"ping"}')
-            await next_of(elsewhere, "pong")
+            assert node2_port_ws.close_code == 1001
+            await next_of(node1_port_ws, "error")
+            await node1_port_ws.send_str('{"type":"ping"}')
+            await next_of(node1_port_ws, "pong")
 
 
 async def test_busy_port_is_retried_and_logged_once(
@@ -135,7 +135,7 @@ async def test_gateway_stops_without_waiting_for_close_frames() -> None:
         assert not await is_open(url)
 
 
-async def test_embedded_gateway_has_a_random_password_and_leaves_no_task() -> None:
+async def test_embedded_gateway_password_and_cleanup() -> None:
     before = asyncio.all_tasks()
     passwords = set()
     for _ in range(2):
@@ -238,8 +238,8 @@ sys.meta_path.insert(0, NoQt())
 from helios_desktop.service.cli import main
 sys.exit(main(sys.argv[1:]))
 """
-    with socket.create_server(("127.0.0.1", 0)) as taken:
-        port = str(taken.getsockname()[1])
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = str(listener.getsockname()[1])
         process = await asyncio.create_subprocess_exec(
             sys.executable, "-c", program, "--port", port, stderr=asyncio.subprocess.PIPE
         )

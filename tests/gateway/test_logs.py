@@ -1,4 +1,4 @@
-"""How the gateway logs: one line per record, in text or in JSON."""
+"""Gateway logging: one line per record, as text or JSON."""
 
 import json
 import logging
@@ -12,21 +12,21 @@ from tests.support.programs import import_uvloop
 
 
 def record(message: str, *args: object, **facts: Any) -> logging.LogRecord:
-    made = logging.LogRecord("helios_gateway.websocket.hub", logging.WARNING, __file__, 1, message, args, None)
-    made.created = 1_800_000_000.25
-    made.msecs = 250.0
+    log_record = logging.LogRecord("helios_gateway.websocket.hub", logging.WARNING, __file__, 1, message, args, None)
+    log_record.created = 1_800_000_000.25
+    log_record.msecs = 250.0
     if facts:
-        setattr(made, logs.EXTRA_FIELDS, facts)
-    return made
+        setattr(log_record, logs.EXTRA_FIELDS, facts)
+    return log_record
 
 
 def failed() -> logging.LogRecord:
-    made = record("a part failed")
+    log_record = record("a part failed")
     try:
         int("broken on purpose")
     except ValueError:
-        made.exc_info = sys.exc_info()
-    return made
+        log_record.exc_info = sys.exc_info()
+    return log_record
 
 
 def test_json_log_has_time_in_utc_level_and_extra_fields() -> None:
@@ -54,7 +54,7 @@ def test_clients_cannot_forge_log_lines(form: logging.Formatter) -> None:
     assert "\x1b" not in line
 
 
-def test_reconfigured_log_has_one_handler_of_ours() -> None:
+def test_reconfiguring_does_not_duplicate_handler() -> None:
     logs.reset()  # a service that an earlier test has reloaded leaves its handler
     root = logging.getLogger()
     before = root.handlers[:]

@@ -81,7 +81,7 @@ def test_each_command_has_a_man_page_with_all_options() -> None:
                 assert all(name in page for name in option.opts)
 
 
-def test_man_pages_do_not_contain_the_home_folder_of_the_build() -> None:
+def test_man_pages_omit_build_home_directory() -> None:
     assert str(Path.home()) not in "".join(documents.man_pages("1.0", "2026-01-01").values())
 
 
@@ -103,5 +103,5 @@ def test_fish_completes(folder: Path, line: str, word: str) -> None:
 
 def test_zsh_completes(folder: Path) -> None:
     # Only one line, because each needs a shell with its own terminal.
-    (completed,) = shell("zsh", folder, ZSH, str(folder / "typing"), f"{GATEWAY} user add --role ad")
-    assert completed == f"{GATEWAY} user add --role admin "
+    (completion,) = shell("zsh", folder, ZSH, str(folder / "typing"), f"{GATEWAY} user add --role ad")
+    assert completion == f"{GATEWAY} user add --role admin "

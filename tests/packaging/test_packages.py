@@ -1,4 +1,4 @@
-"""The files of the packages match the program. `packaging/test-packages.sh` tests the packages themselves."""
+"""The packaging files match the application. `packaging/test-packages.sh` tests the built packages."""
 
 import re
 import shlex
@@ -50,8 +50,8 @@ def desktop() -> ConfigParser:
 def test_version_is_defined_in_one_place() -> None:
     version = re.compile(rf"(?<![\d.]){re.escape(project()['version'])}(?![\d.])")
     # A locked dependency can have the same version by chance.
-    found = (path for path in (ROOT / "packaging").rglob("*") if path.is_file())
-    files = [path for path in found if path.suffix not in (".pyc", ".lock")]
+    packaging_files = (path for path in (ROOT / "packaging").rglob("*") if path.is_file())
+    files = [path for path in packaging_files if path.suffix not in (".pyc", ".lock")]
     assert len(files) > 10
     assert [path.name for path in files if version.search(path.read_text())] == []
 
@@ -66,12 +66,12 @@ def test_packages_use_the_tested_dependency_versions() -> None:
     def pins(lock: Path) -> set[str]:
         return set(re.findall(r"^\S+==[^\s;]+", lock.read_text(), re.MULTILINE))
 
-    tested = pins(ROOT / "requirements.lock")
+    tested_pins = pins(ROOT / "requirements.lock")
     locks = ROOT / "packaging"
     only_to_build = {"altgraph", "macholib", "nfpm", "pefile", "pyinstaller", "pyinstaller-hooks-contrib", "setuptools"}
-    assert pins(locks / "app.lock") < tested
-    assert pins(locks / "test.lock") < tested
-    assert {pin.partition("==")[0] for pin in pins(locks / "tools.lock") - tested} <= only_to_build
+    assert pins(locks / "app.lock") < tested_pins
+    assert pins(locks / "test.lock") < tested_pins
+    assert {pin.partition("==")[0] for pin in pins(locks / "tools.lock") - tested_pins} <= only_to_build
 
 
 @pytest.mark.parametrize("library", ["grpclib", "h11", "h2", "protobuf"])
@@ -91,8 +91,8 @@ def test_desktop_entry_uses_valid_command_lines(desktop: ConfigParser) -> None:
     for section in desktop.sections():
         program, *arguments = shlex.split(desktop[section]["Exec"])
         assert program in project()["scripts"]
-        for given in ("helios://gw1.example:8443", "file:///home/ada/night.helios"):
-            context = parse([given if argument == "%u" else argument for argument in arguments])
+        for uri in ("helios://gw1.example:8443", "file:///home/ada/night.helios"):
+            context = parse([uri if argument == "%u" else argument for argument in arguments])
             assert context.command_path == "helios-desktop"
 
 

@@ -1,4 +1,4 @@
-"""What `make` says and does on a system that lacks packages."""
+"""Behaviour of `make` when system packages are missing."""
 
 import os
 import sys
@@ -64,7 +64,7 @@ def test_headless_demo_gets_qt(capsys: pytest.CaptureFixture[str], monkeypatch: 
     assert Path("installed").read_text("utf-8").endswith("--no-install-recommends libgl1\n")
 
 
-def test_root_installs_what_is_missing(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_root_installs_missing_packages(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     add_manager("apt-get")
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     assert system_check.main("demo") is None

@@ -1,4 +1,4 @@
-"""How the installer changes PATH. `packaging/windows/test-installer.sh` tests the installer itself."""
+"""The installer's changes to PATH. `packaging/windows/test-installer.sh` tests the installer itself."""
 
 import runpy
 from pathlib import Path
@@ -13,10 +13,10 @@ FOLDER = r"C:\Users\Zoë\Helios Desktop\bin"
 
 @pytest.mark.parametrize("path", ["", r"C:\a", r"%USERPROFILE%\bin;", r';"C:\a;b";;C:/c/', rf"{FOLDER}2;{FOLDER}\x"])
 def test_uninstalling_restores_the_path_exactly(path: str) -> None:
-    installed = with_folder(path, FOLDER)
-    assert installed.startswith(path)
-    assert installed.split(";")[-1] == FOLDER
-    assert without_folder(installed, FOLDER) == path
+    new_path = with_folder(path, FOLDER)
+    assert new_path.startswith(path)
+    assert new_path.split(";")[-1] == FOLDER
+    assert without_folder(new_path, FOLDER) == path
 
 
 @pytest.mark.parametrize("spelling", [FOLDER, FOLDER.upper(), f"{FOLDER}\\"])

@@ -1,6 +1,6 @@
-"""Compares all that the window shows with the files in `fixtures/scenes`: its texts exactly, its pixels roughly.
+"""Compare the window with the snapshots in `fixtures/scenes`: text exactly, and pixels within a tolerance.
 
-After an intended change, run the tests with HELIOS_NEW_SCENES=1, and look at what has changed.
+After an intended change, run the tests with HELIOS_NEW_SCENES=1, and review the diff.
 """
 
 import os
@@ -67,15 +67,15 @@ def check_picture(name: str, image: QImage) -> None:
     if _IS_RENEWING:
         image.save(str(_FOLDER / f"{name}.png"))
     new = _pixels(image)
-    stored = _pixels(QImage(str(_FOLDER / f"{name}.png")))
-    assert new.shape == stored.shape, name
-    odd = np.argwhere(_unmatched(new, stored) | _unmatched(stored, new))
+    reference = _pixels(QImage(str(_FOLDER / f"{name}.png")))
+    assert new.shape == reference.shape, name
+    odd = np.argwhere(_unmatched(new, reference) | _unmatched(reference, new))
     assert len(odd) <= _ODD_PIXELS, f"{name} differs between (y, x) = {odd.min(axis=0)} and {odd.max(axis=0)}"
 
 
 def _pixels(image: QImage) -> Pixels:
-    plain = image.convertToFormat(QImage.Format.Format_RGB32)
-    return np.frombuffer(plain.constBits(), np.uint8).reshape(plain.height(), -1, 4)[..., :3].astype(np.int16)
+    rgb_image = image.convertToFormat(QImage.Format.Format_RGB32)
+    return np.frombuffer(rgb_image.constBits(), np.uint8).reshape(rgb_image.height(), -1, 4)[..., :3].astype(np.int16)
 
 
 def _unmatched(picture: Pixels, other: Pixels) -> npt.NDArray[np.bool_]:

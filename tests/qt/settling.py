@@ -1,4 +1,4 @@
-"""Waits until the window has loaded and drawn all that it shows."""
+"""Wait until the window has finished loading and painting."""
 
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QApplication
@@ -11,9 +11,11 @@ from tests.support.waiting import until
 
 async def settle(window: MainWindow) -> None:
     charts = window.panels.charts
-    own = Qt.FindChildOption.FindDirectChildrenOnly
+    direct_children = Qt.FindChildOption.FindDirectChildrenOnly
     delays = [
-        timer for part in (charts, window.panels.timeline.header) for timer in part.findChildren(QTimer, options=own)
+        timer
+        for part in (charts, window.panels.timeline.header)
+        for timer in part.findChildren(QTimer, options=direct_children)
     ]
     for _turn in range(2):
         await until(lambda: not any(timer.isSingleShot() and timer.isActive() for timer in delays))

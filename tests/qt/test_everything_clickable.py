@@ -1,6 +1,6 @@
-"""Whatever looks clickable does something: each link, row, button and menu entry is clicked in each main state.
+"""Every link, row, button and menu entry has a visible effect in each main state.
 
-The clock of the cluster stands still, so only a click can change what the window draws.
+The cluster's clock is frozen, so only a click can change what the window draws.
 """
 
 import asyncio
@@ -139,19 +139,19 @@ class Visit:
         window = self.window
         host = self._host
         monitor = self._summary.monitor
-        if (focused := QApplication.focusWidget()) is not None and not isinstance(focused, QLineEdit):
-            focused.clearFocus()
+        if (focus_widget := QApplication.focusWidget()) is not None and not isinstance(focus_widget, QLineEdit):
+            focus_widget.clearFocus()
         QApplication.sendEvent(window.windowHandle(), QEvent(QEvent.Type.Leave))
         for text in window.findChildren(QTextBrowser):
             cursor = text.textCursor()
             if cursor.hasSelection():
                 cursor.clearSelection()
                 text.setTextCursor(cursor)
-        asked = len(host.configs + host.recordings + host.asked + self._demo.faults + self._stopped)
-        requests = asked, host.demos, monitor.reconnects, monitor.disconnects
+        request_count = len(host.configs + host.recordings + host.asked + self._demo.faults + self._stopped)
+        requests = request_count, host.demos, monitor.reconnects, monitor.disconnects
         window.commands.update_checks()
-        checked = [window.commands[action.id].isChecked() for action in window.commands]
-        return window.grab().toImage(), (requests, checked, window.isVisible(), window.windowState())
+        check_states = [window.commands[action.id].isChecked() for action in window.commands]
+        return window.grab().toImage(), (requests, check_states, window.isVisible(), window.windowState())
 
     async def close_others(self) -> None:
         """Close dialogs, menus and tool tips."""
@@ -169,17 +169,17 @@ class Visit:
 def controls(window: MainWindow) -> dict[str, Callable[[], None]]:
     """Return all that is enabled and drawn. Those whose names differ only in numbers count as one."""
     window.commands.update_checks()
-    found = [*_entries(window, window.menuBar().actions(), ())]
+    all_controls = [*_entries(window, window.menuBar().actions(), ())]
     for widget in window.findChildren(QWidget):
         if not (widget.isVisible() and widget.isEnabled()) or widget.visibleRegion().isEmpty():
             continue
         if isinstance(widget, QAbstractButton) and not _is_chosen(widget):
-            found.append((f"button {widget.text() or widget.accessibleName()}", partial(user.click, widget)))
+            all_controls.append((f"button {widget.text() or widget.accessibleName()}", partial(user.click, widget)))
         elif isinstance(widget, QAbstractItemView):
-            found += _rows(widget)
+            all_controls += _rows(widget)
         elif isinstance(widget, QTextBrowser):
-            found += [(f"link {link}", partial(user.click_link, widget, link)) for link in user.links(widget)]
-    return {re.sub(r"\d+", "#", name): click for name, click in reversed(found)}
+            all_controls += [(f"link {link}", partial(user.click_link, widget, link)) for link in user.links(widget)]
+    return {re.sub(r"\d+", "#", name): click for name, click in reversed(all_controls)}
 
 
 def _is_chosen(button: QAbstractButton) -> bool:
@@ -197,13 +197,13 @@ def _entries(window: MainWindow, entries: list[QAction], path: tuple[str, ...]) 
 
 
 def _rows(view: QAbstractItemView) -> Iterator[Control]:
-    seen = QModelIndex()
+    previous_index = QModelIndex()
     for y in range(0, view.viewport().height(), 8):
         index = view.indexAt(QPoint(view.viewport().width() // 2, y))
-        if index != seen and index.flags() & Qt.ItemFlag.ItemIsEnabled and index != view.currentIndex():
+        if index != previous_index and index.flags() & Qt.ItemFlag.ItemIsEnabled and index != view.currentIndex():
             text = index.data(Qt.ItemDataRole.AccessibleTextRole) or index.data()
             yield f"row {text}", partial(user.click_row, view, index)
-        seen = index
+        previous_index = index
 
 
 @pytest.fixture
@@ -211,8 +211,8 @@ async def dead_controls(
     qapp: QApplication, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[Callable[..., Awaitable[list[str]]]]:
     """Give a function that clicks through states, and returns the controls that did nothing."""
-    opened: list[QUrl] = []
-    monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
+    urls: list[QUrl] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", urls.append)
     cluster = GalleryCluster(*NODES, appender=await open_recorder(tmp_path / "journal"), environment="DEMO")
     await cluster.run(20)
     first = cluster.leader
@@ -222,10 +222,10 @@ async def dead_controls(
 
     async def visit(state: str) -> Visit:
         await written(cluster.fake)
-        made = Visit(Path(mkdtemp(dir=tmp_path)), cluster.fake)
-        await made.open(qapp)
-        await made.enter(state)
-        return made
+        new_visit = Visit(Path(mkdtemp(dir=tmp_path)), cluster.fake)
+        await new_visit.open(qapp)
+        await new_visit.enter(state)
+        return new_visit
 
     async def click_all(*states: str, only: str = "") -> list[str]:
         dead = []
@@ -234,27 +234,27 @@ async def dead_controls(
             if state == "fault":
                 await cluster.fault(Stop(first))
                 await cluster.run(20)
-            shown = await visit(state)
+            current_visit = await visit(state)
             try:
-                for name in controls(shown.window):
+                for name in controls(current_visit.window):
                     if name in clicked or not name.startswith(only) or (name in RESETS and state != "paused"):
                         continue
-                    await shown.enter(state)
-                    if (click := controls(shown.window).get(name)) is None:  # an earlier click has hidden it
-                        await shown.close()
-                        shown = await visit(state)
-                        click = controls(shown.window)[name]
-                    before = shown.look()
+                    await current_visit.enter(state)
+                    if (click := controls(current_visit.window).get(name)) is None:  # an earlier click has hidden it
+                        await current_visit.close()
+                        current_visit = await visit(state)
+                        click = controls(current_visit.window)[name]
+                    before = current_visit.look()
                     clicked.add(name)
-                    opened.clear()
+                    urls.clear()
                     click()
-                    if not shown.others():  # a tool tip would not wait for a busy machine
-                        await shown.settle()
-                        if not (opened or shown.others() or shown.look() != before):
+                    if not current_visit.others():  # a tool tip would not wait for a busy machine
+                        await current_visit.settle()
+                        if not (urls or current_visit.others() or current_visit.look() != before):
                             dead.append(f"{state}: {name}")
-                    await shown.close_others()
+                    await current_visit.close_others()
             finally:
-                await shown.close()
+                await current_visit.close()
         assert clicked
         return dead
 
@@ -266,7 +266,7 @@ async def test_every_control_does_something_visible(dead_controls: Callable[...,
     assert await dead_controls(*STATES) == []
 
 
-async def test_planted_dead_link_is_found(
+async def test_checker_detects_dead_link(
     dead_controls: Callable[..., Awaitable[list[str]]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     make_body = IncidentDetails.make_body

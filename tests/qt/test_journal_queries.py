@@ -1,4 +1,4 @@
-"""The window reads a journal that is missing or closed without harm."""
+"""GUI queries tolerate a missing or closed journal."""
 
 import sqlite3
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The files that users edit are watched, wherever they are."""
+"""File watching for user-editable settings."""
 
 from pathlib import Path
 

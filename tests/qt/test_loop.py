@@ -1,4 +1,4 @@
-"""asyncio on Qt's loop: it ends cleanly, whatever ends it."""
+"""asyncio on the Qt event loop: scheduling and clean shutdown."""
 
 import asyncio
 import os
@@ -33,20 +33,20 @@ def run_program(body: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, timeout=180, env=environment)
 
 
-def test_the_exit_code_is_what_main_returns() -> None:
-    ended = run_program("""
+def test_main_result_is_exit_code() -> None:
+    process = run_program("""
         async def main():
             await asyncio.sleep(0)
             return 7
     """)
-    assert ended.returncode == 7
-    assert ended.stderr == ""
+    assert process.returncode == 7
+    assert process.stderr == ""
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 0)])
 @posix_processes
 def test_signal_cancels_main_and_runs_its_cleanup(number: signal.Signals, code: int) -> None:
-    ended = run_program(f"""
+    process = run_program(f"""
         async def main():
             try:
                 os.kill(os.getpid(), {int(number)})
@@ -55,13 +55,13 @@ def test_signal_cancels_main_and_runs_its_cleanup(number: signal.Signals, code: 
                 await asyncio.sleep(0)
                 print("left cleanly")
     """)
-    assert ended.returncode == code
-    assert ended.stdout == "left cleanly\n"
-    assert ended.stderr == ""
+    assert process.returncode == code
+    assert process.stdout == "left cleanly\n"
+    assert process.stderr == ""
 
 
-def test_objects_that_only_the_garbage_collector_frees_do_not_keep_the_process_from_ending() -> None:
-    ended = run_program("""
+def test_cyclic_garbage_does_not_block_exit() -> None:
+    process = run_program("""
         import gc
         from PySide6.QtCore import QObject
 
@@ -73,14 +73,14 @@ def test_objects_that_only_the_garbage_collector_frees_do_not_keep_the_process_f
             gc.set_threshold(1)
             return 7
     """)
-    assert ended.returncode == 7
-    assert ended.stderr == ""
+    assert process.returncode == 7
+    assert process.stderr == ""
 
 
 @pytest.mark.skipif(IS_WINDOWS, reason="Windows has no X server")
 def test_lost_display_lets_main_finish_its_cleanup() -> None:
     # Qt stops its event loop by itself if the X server exits, as it does here.
-    ended = run_program("""
+    process = run_program("""
         async def main():
             QTimer.singleShot(0, lambda: QApplication.exit(1))
             try:
@@ -88,13 +88,13 @@ def test_lost_display_lets_main_finish_its_cleanup() -> None:
             finally:
                 await asyncio.to_thread(print, "left cleanly")
     """)
-    assert ended.returncode == 1
-    assert ended.stdout == "left cleanly\n"
-    assert ended.stderr == ""
+    assert process.returncode == 1
+    assert process.stdout == "left cleanly\n"
+    assert process.stderr == ""
 
 
 def test_logout_is_accepted_only_after_the_cleanup() -> None:
-    ended = run_program("""
+    process = run_program("""
         from PySide6.QtCore import QEvent
         from PySide6.QtWidgets import QWidget
 
@@ -111,7 +111,7 @@ def test_logout_is_accepted_only_after_the_cleanup() -> None:
             finally:
                 await asyncio.to_thread(print, "left cleanly")
     """)
-    assert (ended.returncode, ended.stdout) == (0, "left cleanly\naccepted: True\n"), ended.stderr
+    assert (process.returncode, process.stdout) == (0, "left cleanly\naccepted: True\n"), process.stderr
 
 
 @pytest.mark.parametrize("cause", ["os.kill(os.getpid(), signal.SIGTERM)", "QApplication.exit(1)"])
@@ -136,14 +136,14 @@ def test_logout_does_not_interrupt_an_app_that_is_closing(tmp_path: Path, cause:
     """)
     environment = {"HOME": str(tmp_path), "QT_QPA_PLATFORM": "offscreen"}
     command = [sys.executable, "-c", program]
-    ended = subprocess.run(command, capture_output=True, text=True, timeout=180, env=environment)
-    assert (ended.returncode, ended.stdout) == (0, "left cleanly\n"), ended.stderr
+    process = subprocess.run(command, capture_output=True, text=True, timeout=180, env=environment)
+    assert (process.returncode, process.stdout) == (0, "left cleanly\n"), process.stderr
 
 
 @pytest.mark.parametrize("name", ["SIGHUP", "SIGTERM"])
 @posix_processes
 def test_repeated_signal_does_not_interrupt_the_cleanup(name: str) -> None:
-    ended = run_program(f"""
+    process = run_program(f"""
         from functools import partial
         run = partial(run, exit_signals=[signal.{name}])
 
@@ -156,14 +156,14 @@ def test_repeated_signal_does_not_interrupt_the_cleanup(name: str) -> None:
                 await asyncio.sleep(0.1)
                 print("left cleanly")
     """)
-    assert ended.returncode == 0
-    assert ended.stdout == "left cleanly\n"
-    assert ended.stderr == ""
+    assert process.returncode == 0
+    assert process.stdout == "left cleanly\n"
+    assert process.stderr == ""
 
 
 @posix_processes
 def test_signal_ends_the_process_although_the_cleanup_hangs() -> None:
-    ended = run_program("""
+    process = run_program("""
         from helios_desktop.core.system import process
         process.EXIT_DEADLINE_S = 0.1
 
@@ -174,23 +174,23 @@ def test_signal_ends_the_process_although_the_cleanup_hangs() -> None:
             finally:
                 await asyncio.Event().wait()
     """)
-    assert ended.returncode == 130
-    assert ended.stderr == ""
+    assert process.returncode == 130
+    assert process.stderr == ""
 
 
 def test_a_thread_may_run_a_loop_of_its_own() -> None:
-    ended = run_program("""
+    process = run_program("""
         async def main():
             async def answer():
                 return 5
             return await asyncio.to_thread(asyncio.run, answer())
     """)
-    assert ended.returncode == 5
-    assert ended.stderr == ""
+    assert process.returncode == 5
+    assert process.stderr == ""
 
 
 def test_exception_in_a_slot_reaches_the_exception_handler() -> None:
-    ended = run_program("""
+    process = run_program("""
         async def main():
             failure = asyncio.get_running_loop().create_future()
             def handle(loop, context):
@@ -202,20 +202,20 @@ def test_exception_in_a_slot_reaches_the_exception_handler() -> None:
             print(await failure)
             return 0
     """)
-    assert ended.returncode == 0
-    assert ended.stdout == "from a slot\n"
+    assert process.returncode == 0
+    assert process.stdout == "from a slot\n"
 
 
 async def test_ready_callbacks_run_in_order_unless_cancelled(qapp: QApplication) -> None:
     loop = asyncio.get_running_loop()
-    seen = list[int]()
-    cancelled = loop.call_soon(seen.append, 0)
-    loop.call_soon(seen.append, 1)
-    loop.call_soon(loop.call_soon, seen.append, 3)
-    loop.call_soon(seen.append, 2)
-    cancelled.cancel()
-    await until(lambda: 3 in seen)
-    assert seen == [1, 2, 3]
+    calls = list[int]()
+    handle = loop.call_soon(calls.append, 0)
+    loop.call_soon(calls.append, 1)
+    loop.call_soon(loop.call_soon, calls.append, 3)
+    loop.call_soon(calls.append, 2)
+    handle.cancel()
+    await until(lambda: 3 in calls)
+    assert calls == [1, 2, 3]
 
 
 @pytest.mark.parametrize("delay_s", [0.0003, 0.0037, 0.0159])
@@ -226,23 +226,23 @@ async def test_a_timer_never_ends_early(qapp: QApplication, delay_s: float) -> N
         assert time.monotonic() >= until_s
 
 
-async def test_callbacks_run_while_one_of_them_runs_qts_loop(qapp: QApplication) -> None:
+async def test_callbacks_run_in_nested_qt_loop(qapp: QApplication) -> None:
     loop = asyncio.get_running_loop()
-    seen = list[str]()
+    calls = list[str]()
 
     def nest() -> None:
         inner = QEventLoop()
         loop.call_soon(inner.quit)
         inner.exec()
-        seen.append("nested")
+        calls.append("nested")
 
     loop.call_soon(nest)
-    loop.call_soon(seen.append, "next")
-    await until(lambda: "nested" in seen)
-    assert seen == ["next", "nested"]
+    loop.call_soon(calls.append, "next")
+    await until(lambda: "nested" in calls)
+    assert calls == ["next", "nested"]
 
 
-async def test_task_is_not_lost_while_another_one_lets_qt_process_events(qapp: QApplication) -> None:
+async def test_task_survives_nested_process_events(qapp: QApplication) -> None:
     other = asyncio.create_task(asyncio.sleep(0, "done"))
     qapp.processEvents()
     await asyncio.wait([other], timeout=60)
@@ -260,19 +260,19 @@ async def test_a_dialog_is_awaited_while_other_tasks_go_on(qapp: QApplication) -
             await asyncio.sleep(0)
 
     worker = asyncio.create_task(work())
-    shown = asyncio.create_task(show_dialog(dialog))
+    dialog_task = asyncio.create_task(show_dialog(dialog))
     await until(lambda: dialog.isVisible() and turns > 10)
     QTimer.singleShot(0, dialog.accept)
-    assert await shown == QDialog.DialogCode.Accepted
+    assert await dialog_task == QDialog.DialogCode.Accepted
     worker.cancel()
 
 
 async def test_a_cancelled_question_closes_its_dialog(qapp: QApplication) -> None:
     dialog = QDialog()
-    shown = asyncio.create_task(show_dialog(dialog))
+    dialog_task = asyncio.create_task(show_dialog(dialog))
     await until(dialog.isVisible)
-    shown.cancel()
-    await asyncio.gather(shown, return_exceptions=True)
+    dialog_task.cancel()
+    await asyncio.gather(dialog_task, return_exceptions=True)
     assert not dialog.isVisible()
 
 
@@ -304,7 +304,7 @@ def test_callback_waits_while_only_qt_runs(qapp: QApplication) -> None:
 
 
 def test_logout_of_windows_waits_for_the_cleanup() -> None:
-    ended = run_program("""
+    process = run_program("""
         from PySide6.QtCore import QMetaObject
         from helios_desktop.core.system.process import exit_now
         sys.modules[run.__module__].IS_WINDOWS = True
@@ -320,7 +320,7 @@ def test_logout_of_windows_waits_for_the_cleanup() -> None:
             finally:
                 await asyncio.to_thread(print, "left cleanly", flush=True)
     """)
-    assert (ended.returncode, ended.stdout) == (0, "left cleanly\n"), ended.stderr
+    assert (process.returncode, process.stdout) == (0, "left cleanly\n"), process.stderr
 
 
 @pytest.mark.slow

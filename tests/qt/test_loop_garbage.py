@@ -1,4 +1,4 @@
-"""Cyclic garbage is collected only in the window's thread."""
+"""Cyclic garbage is collected only in the GUI thread."""
 
 import gc
 import threading
@@ -20,9 +20,9 @@ class ReferenceCycle(QObject):
         self.itself = self
 
 
-def allocate(kept: list[list[int]], count: int) -> None:
+def allocate(allocations: list[list[int]], count: int) -> None:
     """What makes Python collect by itself, many times over."""
-    kept += [[number] for number in range(count)]
+    allocations += [[number] for number in range(count)]
 
 
 @pytest.mark.slow
@@ -36,10 +36,10 @@ async def test_garbage_is_collected_only_in_the_main_thread(qapp: QApplication) 
         busy.start()
         busy.join()
         assert freed_in == []
-        kept: list[list[int]] = []
+        allocations: list[list[int]] = []
 
         def is_freed() -> bool:
-            allocate(kept, 1_000)
+            allocate(allocations, 1_000)
             return bool(freed_in)
 
         await until(is_freed)

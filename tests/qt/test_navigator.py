@@ -1,4 +1,4 @@
-"""Selected times and files in the window, while monitoring continues."""
+"""Navigation to past times and recordings while monitoring continues."""
 
 import os
 import sqlite3
@@ -40,7 +40,7 @@ async def window(fake: FakeCluster, demo: FakeDemo, window: MainWindow) -> MainW
 
 
 @pytest.fixture
-async def past(window: MainWindow, fake: FakeCluster) -> MainWindow:
+async def paused_window(window: MainWindow, fake: FakeCluster) -> MainWindow:
     """Give the same, gone back to the middle of the second run."""
     window.view.navigator.select_time(fake.now_ns - 30 * NS)
     await arrived(window)
@@ -51,20 +51,20 @@ async def past(window: MainWindow, fake: FakeCluster) -> MainWindow:
 
 
 @pytest.mark.slow
-async def test_selected_time_shows_the_past_while_live_goes_on(past: MainWindow, fake: FakeCluster) -> None:
-    assert past.view.live is fake.monitor
-    assert past.view.state.health.leader == "node1"
+async def test_selected_time_shows_history_while_monitoring(paused_window: MainWindow, fake: FakeCluster) -> None:
+    assert paused_window.view.live is fake.monitor
+    assert paused_window.view.state.health.leader == "node1"
     assert fake.monitor.state.health.leader == "node2"
     fake.now_s += 5
     fake.status("node2", leader="node2", term=5, commit=900_000)
-    past.throttle.refresh()
-    assert past.panels.nodes.cards["node1"].card.state == "Leader"
-    assert past.panels.header.live.text().startswith("Now: node1 is not responding")
+    paused_window.throttle.refresh()
+    assert paused_window.panels.nodes.cards["node1"].card.state == "Leader"
+    assert paused_window.panels.header.live.text().startswith("Now: node1 is not responding")
 
 
 @pytest.mark.slow
-async def test_a_selected_time_is_marked_in_words_and_in_colour(past: MainWindow) -> None:
-    header = past.panels.header
+async def test_selected_time_has_label_and_colour(paused_window: MainWindow) -> None:
+    header = paused_window.panels.header
     assert header.badge.text() == "DEMO"
     assert header.time.text() == "as it was at 22:15:02"
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
@@ -72,40 +72,40 @@ async def test_a_selected_time_is_marked_in_words_and_in_colour(past: MainWindow
 
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["key", "button", "menu"])
-async def test_three_ways_lead_back_to_live(past: MainWindow, fake: FakeCluster, way: str) -> None:
+async def test_three_ways_lead_back_to_live(paused_window: MainWindow, fake: FakeCluster, way: str) -> None:
     match way:
         case "key":
-            press(past, "Ctrl+L")
+            press(paused_window, "Ctrl+L")
         case "button":
-            assert past.panels.header.pause.text() == "Go live"
-            click(past.panels.header.pause)
+            assert paused_window.panels.header.pause.text() == "Go live"
+            click(paused_window.panels.header.pause)
         case "menu":
-            choose_action(past.commands["view.live"])
-    assert past.view.is_present
-    assert past.windowTitle() == "Demo [DEMO] · Helios"
-    assert past.panels.header.badge.text() == "DEMO"
+            choose_action(paused_window.commands["view.live"])
+    assert paused_window.view.is_present
+    assert paused_window.windowTitle() == "Demo [DEMO] · Helios"
+    assert paused_window.panels.header.badge.text() == "DEMO"
 
 
 @pytest.mark.slow
-async def test_selection_stays_at_another_time_but_not_in_another_cluster(
-    window: MainWindow, fake: FakeCluster
-) -> None:
+async def test_selection_survives_time_but_not_cluster_change(window: MainWindow, fake: FakeCluster) -> None:
     def chosen() -> tuple[int | None, str]:
         panel = window.panels.timeline
-        shown = window.panels.inspector.shown
+        shown_event = window.panels.inspector.shown
         row = panel.rows.current
-        return row.event if row else None, "" if shown is None else shown.type
+        return row.event if row else None, "" if shown_event is None else shown_event.type
 
     assert fake.monitor.recording_path is not None
-    lost, elected = (events_of(fake.monitor.recording_path, name)[-1] for name in ("leader_lost", "leader_change"))
-    await click_event(window, lost)
-    await until(lambda: chosen() == (lost, "leader_lost"))
+    loss_event, election_event = (
+        events_of(fake.monitor.recording_path, name)[-1] for name in ("leader_lost", "leader_change")
+    )
+    await click_event(window, loss_event)
+    await until(lambda: chosen() == (loss_event, "leader_lost"))
     window.view.navigator.select_time(fake.now_ns - 30 * NS)
     await arrived(window)
-    await until(lambda: chosen() == (lost, "leader_lost"))
+    await until(lambda: chosen() == (loss_event, "leader_lost"))
     assert window.view.now_ns == fake.now_ns - 30 * NS
-    await click_event(window, elected)
-    await until(lambda: chosen() == (elected, "leader_change"))
+    await click_event(window, election_event)
+    await until(lambda: chosen() == (election_event, "leader_change"))
     # Numbers of another file are of other events.
     show(window.view, FakeCluster(name="other").monitor)
     assert chosen() == (None, "")
@@ -114,9 +114,7 @@ async def test_selection_stays_at_another_time_but_not_in_another_cluster(
 
 
 @pytest.mark.slow
-async def test_a_recording_without_anything_live_is_closed_instead(
-    window: MainWindow, fake: FakeCluster, tmp_path: Path
-) -> None:
+async def test_recording_closes_if_nothing_is_live(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
     show(window.view, None)
     assert fake.monitor.recording_path is not None
     window.view.navigator.open_file(await open_replay(fake.monitor.recording_path, fake.monitor.config))
@@ -138,35 +136,33 @@ class SameJournal(SpyMonitor):
 
 
 @pytest.mark.slow
-async def test_selected_time_stays_when_a_new_monitor_records_the_same_journal(
-    past: MainWindow, fake: FakeCluster
-) -> None:
+async def test_selected_time_survives_monitor_replacement(paused_window: MainWindow, fake: FakeCluster) -> None:
     successor = SameJournal(fake.monitor.config, lambda: fake.now_ns)
     successor.journal = fake.monitor.recording_path
-    cluster = past.view.navigator.cluster
+    cluster = paused_window.view.navigator.cluster
     assert cluster is not None
     cluster.monitor = successor
-    past.view.navigator.follow_clusters([cluster])
-    assert past.view.now_ns == fake.now_ns - 30 * NS
-    assert past.view.live == successor
-    choose_action(past.commands["view.live"])
-    assert past.view.source is successor
+    paused_window.view.navigator.follow_clusters([cluster])
+    assert paused_window.view.now_ns == fake.now_ns - 30 * NS
+    assert paused_window.view.live == successor
+    choose_action(paused_window.commands["view.live"])
+    assert paused_window.view.source is successor
 
 
 @pytest.mark.slow
-async def test_switching_clusters_leaves_the_selected_time(past: MainWindow) -> None:
+async def test_switching_clusters_leaves_the_selected_time(paused_window: MainWindow) -> None:
     other = FakeCluster(name="other", environment="")
-    show(past.view, other.monitor)
-    assert past.view.is_present
-    assert past.windowTitle() == "other · Helios"
+    show(paused_window.view, other.monitor)
+    assert paused_window.view.is_present
+    assert paused_window.windowTitle() == "other · Helios"
 
 
 @pytest.mark.slow
-async def test_key_of_all_clusters_also_leads_back_to_the_selected_time(past: MainWindow, fake: FakeCluster) -> None:
-    press(past, "Ctrl+Shift+A")
-    assert past.view.is_covered
-    press(past, "Ctrl+Shift+A")
-    assert (past.view.is_covered, past.view.now_ns) == (False, fake.now_ns - 30 * NS)
+async def test_all_clusters_key_returns_to_selected_time(paused_window: MainWindow, fake: FakeCluster) -> None:
+    press(paused_window, "Ctrl+Shift+A")
+    assert paused_window.view.is_covered
+    press(paused_window, "Ctrl+Shift+A")
+    assert (paused_window.view.is_covered, paused_window.view.now_ns) == (False, fake.now_ns - 30 * NS)
 
 
 @pytest.mark.slow
@@ -190,43 +186,43 @@ async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster
     assert not is_open()
 
 
-async def test_what_has_just_happened_can_be_selected_before_it_is_saved(fake: FakeCluster) -> None:
+async def test_recent_time_is_selectable_before_flush(fake: FakeCluster) -> None:
     navigator = Navigator()
     navigator.show(open_cluster(fake.monitor))
     go_on(fake, 4, leader="node3", term=6)
     navigator.select_time(fake.now_ns - NS)
     await until(lambda: navigator.selected and navigator.selected.state)
-    selected = navigator.selected
+    selection = navigator.selected
     await navigator.shut_down()
-    assert (selected and selected.state and selected.state.health.leader) == "node3"
+    assert (selection and selection.state and selection.state.health.leader) == "node3"
 
 
 # Moving
 
 
 @pytest.mark.slow
-async def test_arrow_keys_select_a_time_and_leave_the_range(past: MainWindow) -> None:
-    view = past.view
-    graphs = drawn(past.panels.charts)
+async def test_arrow_keys_select_a_time_and_leave_the_range(paused_window: MainWindow) -> None:
+    view = paused_window.view
+    graphs = drawn(paused_window.panels.charts)
     graphs.setFocus()
-    past.throttle.refresh()
+    paused_window.throttle.refresh()
     before_ns = view.now_ns
     visible = graphs.visible_ns()
     QTest.keyClick(graphs, Qt.Key.Key_Left)
-    await arrived(past)
+    await arrived(paused_window)
     assert (view.now_ns < before_ns) is True
     assert drawn(graphs).visible_ns() == visible
 
 
 @pytest.mark.slow
-async def test_choosing_a_row_selects_its_time(past: MainWindow, fake: FakeCluster) -> None:
+async def test_choosing_a_row_selects_its_time(paused_window: MainWindow, fake: FakeCluster) -> None:
     number = fake.monitor.log.first
     at_ns = fake.monitor.log[number].at_ns
-    await click_event(past, number)
-    await until(lambda: past.view.now_ns == at_ns)
-    await until(lambda: past.panels.inspector.shown is not None)
-    assert past.panels.inspector.shown is not None
-    assert past.panels.inspector.shown.at_ns == at_ns
+    await click_event(paused_window, number)
+    await until(lambda: paused_window.view.now_ns == at_ns)
+    await until(lambda: paused_window.panels.inspector.shown is not None)
+    assert paused_window.panels.inspector.shown is not None
+    assert paused_window.panels.inspector.shown.at_ns == at_ns
 
 
 # What it cannot do
@@ -234,26 +230,26 @@ async def test_choosing_a_row_selects_its_time(past: MainWindow, fake: FakeClust
 
 @pytest.mark.slow
 async def test_no_control_of_a_replay_reaches_the_cluster(
-    past: MainWindow, host: FakeHost, fake: FakeCluster, demo: FakeDemo, tmp_path: Path
+    paused_window: MainWindow, host: FakeHost, fake: FakeCluster, demo: FakeDemo, tmp_path: Path
 ) -> None:
     write_example(path := tmp_path / "example.helios")
-    show(past.view, await open_replay(path, fake.monitor.config))
-    assert not past.panels.demo.isVisible()
+    show(paused_window.view, await open_replay(path, fake.monitor.config))
+    assert not paused_window.panels.demo.isVisible()
     for action in (
-        past.commands["cluster.reconnect"],
-        past.commands["cluster.disconnect"],
+        paused_window.commands["cluster.reconnect"],
+        paused_window.commands["cluster.disconnect"],
     ):
         assert not action.isEnabled()
         assert action.toolTip() == "Not available in a recording: it is not connected to a cluster."
-    assert past.panels.header.subscriptions.isHidden()
-    assert not past.commands["subscriptions.status"].isEnabled()
-    header = past.panels.header
-    for panel in (past.panels.banner, header, past.panels.nodes):
+    assert paused_window.panels.header.subscriptions.isHidden()
+    assert not paused_window.commands["subscriptions.status"].isEnabled()
+    header = paused_window.panels.header
+    for panel in (paused_window.panels.banner, header, paused_window.panels.nodes):
         for button in panel.findChildren(QAbstractButton):
             if button.isVisible() and button not in (header.pause, header.range, header.cluster, header.search):
                 click(button)
-    press(past, "Ctrl+R")
-    assert past.view.replay is not None
+    press(paused_window, "Ctrl+R")
+    assert paused_window.view.replay is not None
     assert fake.monitor.asked == []
     assert fake.monitor.reconnects == 0
     assert fake.monitor.disconnects == 0
@@ -263,15 +259,15 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
 
 
 @pytest.mark.slow
-async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incident(
+async def test_background_open_does_not_block_file_incident(
     window: MainWindow, host: FakeHost, fake: FakeCluster, tmp_path: Path
 ) -> None:
     incident = write_example(path := tmp_path / "example.helios")
     window.view.navigator.open_file(await open_replay(path, fake.monitor.config))
-    unloaded = structs.replace(incident, subject="not in memory", is_closed=False)
-    window.view.navigator.open_incident(unloaded)
+    unloaded_incident = structs.replace(incident, subject="not in memory", is_closed=False)
+    window.view.navigator.open_incident(unloaded_incident)
     window.view.navigator.follow_clusters([host.open(FakeCluster(name="other"))])
-    await until(lambda: window.view.incident == unloaded)
+    await until(lambda: window.view.incident == unloaded_incident)
 
 
 # Opening
@@ -281,9 +277,9 @@ async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incide
 async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path) -> None:
     paths = [tmp_path / "night.helios"]
     files = [QUrl.fromLocalFile(str(path)) for path in paths]
-    for dropped, is_taken in ((files, True), ([QUrl("https://example.com/a.helios")], False)):
+    for urls, is_taken in ((files, True), ([QUrl("https://example.com/a.helios")], False)):
         data = QMimeData()
-        data.setUrls(dropped)
+        data.setUrls(urls)
         event = QDropEvent(
             QPointF(QPoint(40, 40)),
             Qt.DropAction.CopyAction,
@@ -325,19 +321,17 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
 
 
 @pytest.mark.slow
-async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
-    past: MainWindow, fake: FakeCluster
-) -> None:
+async def test_replay_error_is_shown_and_live_continues(paused_window: MainWindow, fake: FakeCluster) -> None:
     path = await written(fake)
     await fake.monitor.close_recording()
-    show(past.view, await open_replay(path, fake.monitor.config))
+    show(paused_window.view, await open_replay(path, fake.monitor.config))
     spoil(path)
-    past.view.navigator.select_time(fake.now_ns - 35 * NS)
-    await until(past.panels.banner.isVisible)
-    assert path.name in past.panels.banner.text
-    await until(lambda: past.view.missing == UNREADABLE)
-    past.view.navigator.go_live()
-    assert past.view.is_present
+    paused_window.view.navigator.select_time(fake.now_ns - 35 * NS)
+    await until(paused_window.panels.banner.isVisible)
+    assert path.name in paused_window.panels.banner.text
+    await until(lambda: paused_window.view.missing == UNREADABLE)
+    paused_window.view.navigator.go_live()
+    assert paused_window.view.is_present
 
 
 def spoil(path: Path) -> None:

@@ -84,5 +84,5 @@ def test_table_has_every_kind_of_value_and_every_transition() -> None:
     assert HEAD[1:] == list(TRANSITIONS)
 
 
-def test_journal_of_the_live_cluster_is_that_cluster_also_if_it_is_opened_as_a_file() -> None:
+def test_opening_live_journal_shows_live_cluster() -> None:
     assert pages.with_file(A, JOURNAL, JOURNAL.recording_path) == A

@@ -1,4 +1,4 @@
-"""The pacer limits the refresh rate, skips hidden panels, and keeps ages up to date."""
+"""The refresh throttle limits the refresh rate, skips hidden panels and keeps ages up to date."""
 
 import sys
 from collections.abc import Callable
@@ -60,13 +60,13 @@ def test_refresh_rate_is_limited_and_the_last_update_is_drawn(qtbot: QtBot, stag
     stage.show(qtbot)
     clock = QElapsedTimer()
     clock.start()
-    seen = 0
+    flood_count = 0
 
     def flood() -> bool:
-        nonlocal seen
+        nonlocal flood_count
         for _number in range(1000):
             stage.throttle.request_refresh()
-        seen += 1
+        flood_count += 1
         return stage.count >= 6
 
     qtbot.waitUntil(flood)
@@ -115,49 +115,49 @@ def test_restored_window_is_refreshed(qtbot: QtBot, stage: ThrottleStage) -> Non
     qtbot.waitUntil(lambda: stage.count == 2)
 
 
-def test_stopped_pacer_refreshes_nothing(qtbot: QtBot, stage: ThrottleStage) -> None:
+def test_stopped_throttle_refreshes_nothing(qtbot: QtBot, stage: ThrottleStage) -> None:
     stage.show(qtbot)
     stage.throttle.stop()
     stage.throttle.refresh()
     assert stage.count == 1
 
 
-def test_error_in_one_panel_is_reported_and_the_others_are_refreshed(
+def test_panel_error_is_reported_and_isolated(
     qtbot: QtBot, stage: ThrottleStage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    reported: list[type[BaseException]] = []
-    monkeypatch.setattr(sys, "excepthook", lambda kind, _error, _trace: reported.append(kind))
+    errors: list[type[BaseException]] = []
+    monkeypatch.setattr(sys, "excepthook", lambda kind, _error, _trace: errors.append(kind))
     failing = QWidget(stage.window)
     stage.throttle._panels.insert(0, (failing, lambda: next(iter(()))))
     stage.window.show()
     qtbot.waitUntil(lambda: stage.count == 1)
-    assert reported == [StopIteration]
+    assert errors == [StopIteration]
 
 
-def test_periodic_messages_of_a_calm_cluster_are_drawn_together(qtbot: QtBot) -> None:
+def test_stable_cluster_batches_periodic_messages(qtbot: QtBot) -> None:
     stage = ThrottleStage(qtbot, lambda: True)
-    noted: list[bool] = []
+    notifications: list[bool] = []
     stage.show(qtbot)
-    stage.throttle.request_refresh = lambda: noted.append(True)  # type: ignore[method-assign]
+    stage.throttle.request_refresh = lambda: notifications.append(True)  # type: ignore[method-assign]
     for _number in range(MAX_DEFERRED):
         stage.throttle.on_observation(FRAME, ())
-    assert not noted
+    assert not notifications
     stage.throttle.on_observation(FRAME, ())
-    assert noted == [True], "so many are not usual"
+    assert notifications == [True], "so many are not usual"
     stage.throttle.refresh()
     stage.throttle.on_observation(FRAME, SLEPT)
-    assert noted == [True, True], "nor is such an event"
+    assert notifications == [True, True], "nor is such an event"
 
 
 def test_tick_causes_a_refresh_only_if_it_has_events(
     qtbot: QtBot, stage: ThrottleStage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    noted: list[bool] = []
-    monkeypatch.setattr(stage.throttle, "request_refresh", lambda: noted.append(True))
+    notifications: list[bool] = []
+    monkeypatch.setattr(stage.throttle, "request_refresh", lambda: notifications.append(True))
     stage.throttle.on_observation(tick(1), ())
-    assert not noted
+    assert not notifications
     stage.throttle.on_observation(tick(1), SLEPT)
-    assert noted == [True]
+    assert notifications == [True]
 
 
 def test_idle_time_follows_slow_refresh(qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> None:

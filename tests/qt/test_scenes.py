@@ -1,4 +1,4 @@
-"""A user works with a cluster that had a bad few minutes. After each step, all that the panels show is compared."""
+"""Snapshot tests of all panels after each step of a user session on a cluster with recent faults."""
 
 import sys
 from collections.abc import AsyncIterator
@@ -104,9 +104,9 @@ def check_menu(name: str) -> QMenu:
     return menu
 
 
-def click_row(window: MainWindow, words: str) -> None:
+def click_row(window: MainWindow, fragment: str) -> None:
     model = window.panels.timeline.model
-    number = next(number for number, line in enumerate(model.lines) if words in line.row.text)
+    number = next(number for number, line in enumerate(model.lines) if fragment in line.row.text)
     user.click_row(window.panels.timeline.rows, model.index(number))
 
 
@@ -131,9 +131,7 @@ async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
 
 
 @pytest.mark.slow
-async def test_selection_stays_while_rows_arrive_and_a_filter_is_exported(
-    window: MainWindow, night: FakeCluster
-) -> None:
+async def test_selection_survives_new_rows_and_export(window: MainWindow, night: FakeCluster) -> None:
     header = window.panels.timeline.header
     click_row(window, "3 times")
     user.press(window, "Down")
@@ -237,7 +235,7 @@ class Tour:
         panels = self.window.panels
         charts = panels.charts
         rows = panels.timeline.rows
-        since, until, selected = (
+        since, until, selected_time = (
             at_ns and time_text(at_ns, TimeStyle.UTC) for at_ns in (*charts.visible_ns(), charts.pinned_ns)
         )
         return [
@@ -245,7 +243,7 @@ class Tour:
             *scene_lines(
                 panels.header.range, panels.header.pause, panels.nodes, charts, panels.timeline, panels.graph_list
             ),
-            f"graphs from {since} to {until}, selected {selected}",
+            f"graphs from {since} to {until}, selected {selected_time}",
             f"top row {rows.verticalScrollBar().value()}",
             f"focus on {type(self.window.focusWidget()).__name__}",
             f"clipboard {QApplication.clipboard().text()[:300]!r}",
@@ -266,13 +264,13 @@ async def test_tour_of_the_graphs(window: MainWindow) -> None:
         user.click(charts, charts.drawn[0].area.center().toPoint(), user.RIGHT)
         await tour.choose(title)
     user.point(window.panels.header.cluster)
-    for words in ("append_entries p50", "requests", "Last 5 min"):
+    for label in ("append_entries p50", "requests", "Last 5 min"):
         user.press(window, "Ctrl+K")
         field = QApplication.focusWidget()
         assert field is not None
-        user.fill(field, words)
+        user.fill(field, label)
         user.press(field, "Return")
-        await tour.after(f"search for {words}")
+        await tour.after(f"search for {label}")
     table = charts.labels.tables[0]
     table.setFocus(Qt.FocusReason.TabFocusReason)
     await tour.press("Down", "Space", "Return", "Ctrl+Shift+C")

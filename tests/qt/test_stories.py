@@ -1,6 +1,6 @@
-"""What a person reads about a real incident: before, during and after it in the window, and then in the report.
+"""Snapshot tests of the GUI text before, during and after a real incident, and of its report.
 
-The texts are in `fixtures/scenes/story-*.txt`, below the truth of the run. Read both before you accept a change.
+The texts are in `fixtures/scenes/story-*.txt`, below the run's ground truth. Read both before you accept a change.
 """
 
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The tools for developers, as subcommands of `python -m tests.tools`. Each runs in a process of its own."""
+"""Developer tools, as subcommands of `python -m tests.tools`. Each runs in its own process."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""The animation of the README: a spike in the demo, a click, the message, an export. ImageMagick joins the frames."""
+"""Record the README animation: a spike in the demo, a click, the message and an export. Requires ImageMagick."""
 
 import asyncio
 import os
@@ -108,10 +108,15 @@ def main(target: str) -> int:
         load_fonts()
 
         async def run() -> int:
-            saved = SavedClusters(folder)
+            saved_clusters = SavedClusters(folder)
             secrets = Secrets(lambda: None)
             program = ClusterManager(
-                DemoOptions(seed=1, has_past=True), make_clock(), saved, secrets, journals=folder, scratch=folder
+                DemoOptions(seed=1, has_past=True),
+                make_clock(),
+                saved_clusters,
+                secrets,
+                journals=folder,
+                scratch=folder,
             )
             session = SessionRestore(program, SessionFile(folder / "session.json"))
             settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)

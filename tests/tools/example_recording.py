@@ -1,6 +1,6 @@
-"""Records the example of the start page again, in three minutes: `python -m tests.tools.example_recording`.
+"""Regenerate the start page's example recording (three minutes): `python -m tests.tools.example_recording`.
 
-It needs etcd, strace and an idle machine. It keeps only observations, so a change of the fold needs no new recording.
+It needs etcd, strace and an idle machine. It keeps only observations, so a reducer change needs no new recording.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""`python -m tests.tools.go_gateway`: runs the stub, to connect the desktop app to it."""
+"""Run the Go gateway stub for manual testing with the desktop app: `python -m tests.tools.go_gateway`."""
 
 import argparse
 import asyncio
@@ -10,13 +10,13 @@ from tests.support.go_gateway.mode import Mode
 
 async def serve(port: int, mode: Mode) -> None:
     """Serve until Ctrl-C or SIGTERM. Raises AssertionError if a client made the gateway crash."""
-    ended = asyncio.Event()
+    stop_event = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM):
-        asyncio.get_running_loop().add_signal_handler(number, ended.set)
+        asyncio.get_running_loop().add_signal_handler(number, stop_event.set)
     async with FakeGoGateway(mode=mode, port=port) as gateway:
         print(f"Gateway at {gateway.url}", flush=True)
         print("Log in as admin, password admin123; or as viewer, password viewer123, who has no access.", flush=True)
-        await ended.wait()
+        await stop_event.wait()
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Writes the final incidents, the alerts and the live verdicts of each kept recording to a text file beside it."""
+"""Write each fixture recording's final incidents, alerts and live health statuses to a text file next to it."""
 
 from pathlib import Path
 from typing import Final
@@ -21,8 +21,8 @@ def lab_text(run: replay.Run, history: History) -> str:
     text = history.text(truth_lines(run.truth))
     if not run.late:
         return text
-    _rows, late = replay.replay_with_history(run.late, run.truth.zero_ns)
-    return "\n  ".join([f"{text}\nVerdicts of a monitor that started during the fault", *late.verdicts]) + "\n"
+    _rows, late_history = replay.replay_with_history(run.late, run.truth.zero_ns)
+    return "\n  ".join([f"{text}\nVerdicts of a monitor that started during the fault", *late_history.verdicts]) + "\n"
 
 
 def main() -> None:

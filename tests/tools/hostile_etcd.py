@@ -1,6 +1,6 @@
-"""A hostile etcd member attacks a process that records its cluster, and a healthy one beside it.
+"""Use a malicious etcd member to attack a process that records both its cluster and a healthy cluster.
 
-Each attack has its own two processes. The hostile member is honest until it was watched for a moment. With
+Each attack has its own two processes. The member behaves normally until it has been monitored briefly. With
 `--members 100`, it poses as that many members, and all of them attack.
 """
 
@@ -120,9 +120,9 @@ async def _watch(attack: str, members: int, seconds: float, folder: Path) -> boo
     is_fine = is_fine and not errors.found and Cause.INTERNAL_ERROR not in causes
     load = (turns_s[-1] - turns_s[0]) / seconds
     cost = f"lag {1000 * lag_s:4.0f} ms, CPU {load:4.0%}, +{growth_mib:3.0f} MiB"
-    stated = " ".join([first.connection.cause, first.connection.detail[:60], *errors.found[:1]])
+    diagnosis = " ".join([first.connection.cause, first.connection.detail[:60], *errors.found[:1]])
     sys.stdout.write(
-        f"{'ok  ' if is_fine else 'HARM'} {attack:26} {cost}, other cluster {'/'.join(levels)}; {stated}\n"
+        f"{'ok  ' if is_fine else 'HARM'} {attack:26} {cost}, other cluster {'/'.join(levels)}; {diagnosis}\n"
     )
     return is_fine
 

@@ -1,7 +1,7 @@
-"""The pictures of the docs: `tests.tools screenshots`, or `python -m tests.tools.pictures FOLDER [NAME…]`.
+"""Generate the docs screenshots: `tests.tools screenshots`, or `python -m tests.tools.pictures FOLDER [NAME…]`.
 
-Messages of real gateways are captured frames; the others are of simulated clusters. They are the same at each run, but
-for the size of a journal where it is shown.
+The data comes from captured gateway frames and from simulated clusters. The images are reproducible, except
+for the displayed journal size.
 """
 
 import asyncio
@@ -62,26 +62,26 @@ def follower() -> FakeCluster:
 
 async def election(_folder: Path) -> FakeCluster:
     """The leader was stopped half a minute ago, and another one leads."""
-    made = FakeDemoCluster()
-    await made.run(110)
-    await made.fault(Stop(made.leader))
-    await made.run(35)
-    return made.fake
+    cluster = FakeDemoCluster()
+    await cluster.run(110)
+    await cluster.fault(Stop(cluster.leader))
+    await cluster.run(35)
+    return cluster.fake
 
 
 async def tutorial(folder: Path, *, stops_leader: bool = False) -> FakeCluster:
     """The demo with its journal and its history: a leader that was stopped, and a latency spike."""
-    made = FakeDemoCluster(appender=await _open_recorder(folder), settings=DEMO_SETTINGS)
-    await made.run(125 if stops_leader else 155)  # in all, just under five minutes, which fills the graphs
-    first = made.leader
+    cluster = FakeDemoCluster(appender=await _open_recorder(folder), settings=DEMO_SETTINGS)
+    await cluster.run(125 if stops_leader else 155)  # in all, just under five minutes, which fills the graphs
+    first = cluster.leader
     for fault, seconds in ((Stop(first), 25), (Start(first), 45), (Slow(200, first), 20), (Slow(0, first), 50)):
-        await made.fault(fault)
-        await made.run(seconds)
+        await cluster.fault(fault)
+        await cluster.run(seconds)
     if stops_leader:
-        await made.fault(Stop(made.leader))
-        await made.run(30)
-    await written(made.fake)
-    return made.fake
+        await cluster.fault(Stop(cluster.leader))
+        await cluster.run(30)
+    await written(cluster.fake)
+    return cluster.fake
 
 
 async def slow_disk(_folder: Path) -> FakeCluster:
@@ -118,23 +118,23 @@ async def _open_recorder(folder: Path) -> JournalAppender:
 
 async def no_quorum(_folder: Path) -> FakeCluster:
     """Two of three are stopped."""
-    made = FakeDemoCluster()
-    await made.run(100)
-    first, second = [node for node in made.cluster.members() if node != made.leader]
-    await made.fault(Stop(first))
-    await made.run(15)
-    await made.fault(Stop(second))
-    await made.run(30)
-    return made.fake
+    cluster = FakeDemoCluster()
+    await cluster.run(100)
+    first, second = [node for node in cluster.cluster.members() if node != cluster.leader]
+    await cluster.fault(Stop(first))
+    await cluster.run(15)
+    await cluster.fault(Stop(second))
+    await cluster.run(30)
+    return cluster.fake
 
 
 async def cut_off(_folder: Path) -> FakeCluster:
     """The leader no longer reaches the others, which elect a new one."""
-    made = FakeDemoCluster()
-    await made.run(100)
-    await made.fault(Partition((made.leader,)))
-    await made.run(40)
-    return made.fake
+    cluster = FakeDemoCluster()
+    await cluster.run(100)
+    await cluster.fault(Partition((cluster.leader,)))
+    await cluster.run(40)
+    return cluster.fake
 
 
 # What is done in the window before the picture. Each gives what is to be seen of it, or lies over it.
@@ -290,12 +290,12 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
         settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)
         host = FakeHost(Path(home))
         fake = await picture.start(Path(home))
-        opened = host.open(fake)
-        if opened.config.environment == "DEMO":
-            opened.demo = FakeDemo()
+        open_cluster = host.open(fake)
+        if open_cluster.config.environment == "DEMO":
+            open_cluster.demo = FakeDemo()
         async with main_window(host, app, settings, picture.theme) as window:
             window.resize(*picture.size)
-            window.view.navigator.show(opened)
+            window.view.navigator.show(open_cluster)
             window.show()
             await settle(window)
             save_small((await picture.take(window)).toImage(), path)

@@ -1,4 +1,4 @@
-"""Counts how often the monitor says something false about simulated clusters with random faults."""
+"""Count the monitor's false statements about simulated clusters with random faults."""
 
 import argparse
 import os
@@ -75,18 +75,18 @@ def print_table(results: Iterable[Result]) -> None:
 def print_incidents(results: Iterable[Result]) -> None:
     """Print how many runs had the right incidents, per kind of fault and connections, and the first wrong ones."""
     rows: dict[tuple[str, str], IncidentTally] = defaultdict(IncidentTally)
-    wrong = []
+    errors = []
     for result in results:
         tally = result.incidents
         for kind in (result.kind, "= all"):
             rows[kind, result.connections].add(tally)
         if not tally.is_right:
-            wrong.append(result)
+            errors.append(result)
     names = [field.name for field in fields(IncidentTally)]
     print(f"\n{'incidents':19}{'connected':14}" + "".join(f"{name:>9}" for name in names))
     for (kind, connections), tally in sorted(rows.items()):
         print(f"{kind:19}{connections:14}" + "".join(f"{getattr(tally, name):9}" for name in names))
-    for result in wrong[:WORST]:
+    for result in errors[:WORST]:
         print(f"\n{title(result)}: {'; '.join(item.text() for item in result.found) or 'no incident'}")
 
 

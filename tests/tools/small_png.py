@@ -1,4 +1,4 @@
-"""Pictures of a window in 256 colours, which are all that it needs: a third of the size."""
+"""Quantize screenshots to 256 colours, which reduces them to a third of the size."""
 
 from pathlib import Path
 from typing import Final
@@ -16,11 +16,11 @@ def save_small(picture: QImage, path: Path) -> None:
     """Write it as a PNG of the colours that come nearest to its own. The same picture gives the same file."""
     rgb = picture.convertToFormat(QImage.Format.Format_RGB32)
     pixels = np.frombuffer(rgb.constBits(), np.uint32).reshape(rgb.height(), rgb.width()) & 0xFFFFFF
-    found, counts = np.unique(pixels, return_counts=True)
+    unique_colours, counts = np.unique(pixels, return_counts=True)
     order = np.argsort(-counts, kind="stable")[:_MOST]
-    palette = _palette(_channels(found[order]), counts[order].astype(np.float64))
-    nearest = _nearest(_channels(found), palette).astype(np.uint8)
-    indices = np.ascontiguousarray(nearest[np.searchsorted(found, pixels)])
+    palette = _palette(_channels(unique_colours[order]), counts[order].astype(np.float64))
+    nearest = _nearest(_channels(unique_colours), palette).astype(np.uint8)
+    indices = np.ascontiguousarray(nearest[np.searchsorted(unique_colours, pixels)])
     small = QImage(indices.data, rgb.width(), rgb.height(), rgb.width(), QImage.Format.Format_Indexed8)
     small.setColorTable([0xFF000000 | int(r) << 16 | int(g) << 8 | int(b) for r, g, b in palette.round().astype(int)])
     # Quality 0 is the strongest compression.
@@ -37,8 +37,8 @@ def _palette(colours: np.ndarray, counts: np.ndarray) -> np.ndarray:
         nearest = _nearest(colours, palette)
         total = np.bincount(nearest, weights, len(palette))
         for channel in range(3):
-            summed = np.bincount(nearest, weights * colours[:, channel], len(palette))
-            palette[:, channel] = np.where(total > 0, summed / np.maximum(total, 1e-9), palette[:, channel])
+            sums = np.bincount(nearest, weights * colours[:, channel], len(palette))
+            palette[:, channel] = np.where(total > 0, sums / np.maximum(total, 1e-9), palette[:, channel])
     return palette
 
 

@@ -1,4 +1,4 @@
-"""Saves all that the program says about each recording in the fixtures, to prove that a refactoring changes nothing.
+"""Save all generated text for each fixture recording, to verify that a refactoring changes no output.
 
 Run it before and after the change, into two folders, and compare them with `diff -r`.
 """
@@ -105,9 +105,9 @@ def _verdicts(states: Sequence[ClusterState], timeline: Timeline) -> Iterator[st
 
 def _explanations(states: Sequence[ClusterState], timeline: Timeline) -> Iterator[str]:
     """Yield the texts of *Why?* for each incident, while it lasts and at the end."""
-    lasting = [(incident, state) for state in states for incident in state.open_incidents]
+    ongoing_incidents = [(incident, state) for state in states for incident in state.open_incidents]
     final = [(incident, states[-1]) for incident in timeline.incidents()]
-    for incident, state in lasting + final:
+    for incident, state in ongoing_incidents + final:
         description = describe_incident(incident, state, UTC, elections=timeline.elections())
         yield _json([value for name, value in vars(description).items() if name not in ("incident", "zone")])
 

@@ -1,4 +1,4 @@
-"""Runs the tests with Python and Qt for Windows, under Wine. That proves nothing about timing, sleep or appearance."""
+"""Run the tests with Python and Qt for Windows under Wine. This does not verify timing, sleep or appearance."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""One gateway process for the attacks of a worker, and what must hold after each of them."""
+"""One gateway process per worker, and the invariants checked after each attack."""
 
 import asyncio
 import time

@@ -1,4 +1,4 @@
-"""Many sockets that are opened, and then idle."""
+"""Open many idle sockets."""
 
 import asyncio
 from contextlib import AsyncExitStack

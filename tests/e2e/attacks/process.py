@@ -1,4 +1,4 @@
-"""The gateway as its own process, started as a user starts it, and what the system says of it."""
+"""Run the gateway as a subprocess and read its resource usage."""
 
 import json
 import os

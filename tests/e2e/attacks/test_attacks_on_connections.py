@@ -1,4 +1,4 @@
-"""Connections that are many, slow, broken or silent."""
+"""Attacks with connection floods and with slow, broken or silent connections."""
 
 import asyncio
 import contextlib
@@ -143,7 +143,7 @@ async def test_vanished_client_does_not_keep_its_frames_in_memory(gateway: Gatew
     await asyncio.gather(*(half() for _ in range(size(300, 40))))
 
 
-async def test_clients_that_vanish_during_a_write_do_not_affect_others(gateway: GatewayProcess) -> None:
+async def test_disconnect_during_write_spares_other_clients(gateway: GatewayProcess) -> None:
     body = b'{"fault":"heal"}'
     headers = {"Host": "localhost", "Authorization": f"Bearer {gateway.token}", "Content-Length": str(len(body))}
     is_over = asyncio.Event()

@@ -1,4 +1,4 @@
-"""Invalid, forged and used tokens are rejected, and guesses of passwords are limited."""
+"""Invalid, forged and reused tokens are rejected, and password guessing is throttled."""
 
 import asyncio
 import hashlib
@@ -49,9 +49,9 @@ async def test_dictionary_attack_is_limited(tmp_path: Path) -> None:
     address = "127.0.250.1"
     async with attacked(tmp_path / "stderr") as gateway:
         before = gateway.footprint()
-        words = [hashlib.sha256(str(number).encode()).hexdigest()[:8] for number in range(size(1_000, 60))]
+        passwords = [hashlib.sha256(str(number).encode()).hexdigest()[:8] for number in range(size(1_000, 60))]
         statuses: list[int] = []
-        for word in words:
+        for word in passwords:
             head, _ = await posted(gateway, "/api/auth/login", address, username="admin", password=word)
             statuses.append(head.status)
             if head.status == 429:
@@ -65,7 +65,7 @@ async def test_dictionary_attack_is_limited(tmp_path: Path) -> None:
         other, _ = await posted(gateway, "/api/auth/login", "127.0.250.2", username="viewer", password="viewer123")
         assert other.status == 200
         assert gateway.footprint().rss - before.rss < 8 << 20
-        assert not any(word in gateway.log for word in words)
+        assert not any(word in gateway.log for word in passwords)
 
 
 async def test_memory_for_unknown_usernames_is_limited(tmp_path: Path) -> None:

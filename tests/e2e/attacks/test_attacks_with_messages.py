@@ -67,20 +67,20 @@ async def test_invalid_text_gets_an_error(gateway: GatewayProcess, text: str) ->
 
 async def test_flood_of_empty_fragments_takes_no_memory(tmp_path: Path) -> None:
     flood = frame("", is_final=False) + frame("", CONTINUATION, is_final=False) * 3_000_000
-    with running(tmp_path / "stderr") as flooded:  # it does delay others: see docs/explanation/security.md
-        async with opened(flooded) as wire:
-            before = flooded.footprint()
+    with running(tmp_path / "stderr") as target:  # it does delay others: see docs/explanation/security.md
+        async with opened(target) as wire:
+            before = target.footprint()
             wire.send(flood + frame("", PING))
             await wire.frame_of(PONG)
-            assert flooded.footprint().rss - before.rss < 8 << 20
+            assert target.footprint().rss - before.rss < 8 << 20
 
 
 async def test_endless_fragments_close_the_connection(gateway: GatewayProcess) -> None:
     async with opened(gateway) as wire:
         wire.send(frame("x", is_final=False))
-        more = frame("x", CONTINUATION, is_final=False, mask=b"abcd") * 1_000
+        fragments = frame("x", CONTINUATION, is_final=False, mask=b"abcd") * 1_000
         for _ in range(70):
-            wire.send(more)
+            wire.send(fragments)
         assert await wire.close_code() == TOO_BIG
 
 
@@ -115,13 +115,13 @@ async def test_token_among_the_subprotocols_is_not_logged(gateway: GatewayProces
     assert gateway.token not in gateway.log
 
 
-async def test_refusals_say_what_would_be_allowed(tmp_path: Path) -> None:
+async def test_rejections_list_allowed_values(tmp_path: Path) -> None:
     async with attacked(tmp_path / "stderr") as gateway:
-        for path, allowed in (("/ws/cluster", "GET"), ("/healthz", "GET,HEAD"), ("/api/auth/login", "POST")):
+        for path, allowed_methods in (("/ws/cluster", "GET"), ("/healthz", "GET,HEAD"), ("/api/auth/login", "POST")):
             async with connected(gateway) as wire:
                 head = await wire.ask(fields(gateway), path, method="PUT")
                 assert head.status == 405
-                assert head.fields["allow"] == allowed
+                assert head.fields["allow"] == allowed_methods
         async with connected(gateway) as wire:
             assert (await wire.ask(fields(gateway, Origin="https://wall.example"))).status == 403
         assert "https://wall.example is not allowed: to allow it, add it to allowed_origins" in gateway.log

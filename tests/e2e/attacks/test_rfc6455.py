@@ -66,18 +66,18 @@ INVALID_FRAMES: Final = {
 
 @pytest.mark.parametrize("rule", INVALID_FRAMES)
 async def test_rfc6455_invalid_frame_is_a_protocol_error(gateway: GatewayProcess, rule: str) -> None:
-    for sent in INVALID_FRAMES[rule]:
+    for raw_frame in INVALID_FRAMES[rule]:
         async with opened(gateway) as wire:
-            wire.send(sent)
-            assert await wire.close_code() == PROTOCOL_ERROR, sent
+            wire.send(raw_frame)
+            assert await wire.close_code() == PROTOCOL_ERROR, raw_frame
 
 
-async def test_rfc6455_5_2_too_large_frame_closes_the_connection_before_its_payload(gateway: GatewayProcess) -> None:
-    for claimed in (65_537, 1 << 31, 1 << 32, (1 << 63) - 1, 1 << 63, (1 << 64) - 1):
+async def test_rfc6455_5_2_oversized_frame_closes_early(gateway: GatewayProcess) -> None:
+    for claimed_length in (65_537, 1 << 31, 1 << 32, (1 << 63) - 1, 1 << 63, (1 << 64) - 1):
         async with opened(gateway) as wire:
-            wire.send(frame(b"x", claimed=claimed))
+            wire.send(frame(b"x", claimed=claimed_length))
             # A length with the highest bit is also a protocol error.
-            assert await wire.close_code() in {TOO_BIG, PROTOCOL_ERROR if claimed >> 63 else TOO_BIG}
+            assert await wire.close_code() in {TOO_BIG, PROTOCOL_ERROR if claimed_length >> 63 else TOO_BIG}
     async with opened(gateway) as wire:
         wire.send(frame(b"x" * 400_000))
         assert await wire.close_code() == TOO_BIG
@@ -86,11 +86,11 @@ async def test_rfc6455_5_2_too_large_frame_closes_the_connection_before_its_payl
 async def test_rfc6455_8_1_invalid_utf_8_closes_the_connection(gateway: GatewayProcess) -> None:
     for invalid in INVALID_UTF_8:
         text = '{"type":"é'.encode() + invalid
-        for sent in (frame(text), in_single_bytes(text), frame(close_payload(1000, invalid), CLOSE)):
+        for raw_frame in (frame(text), in_single_bytes(text), frame(close_payload(1000, invalid), CLOSE)):
             async with opened(gateway) as wire:
-                wire.send(sent)
+                wire.send(raw_frame)
                 code = await wire.close_code()
-                assert code == INVALID_TEXT or (code == PROTOCOL_ERROR and sent[0] & 0xF == CLOSE)
+                assert code == INVALID_TEXT or (code == PROTOCOL_ERROR and raw_frame[0] & 0xF == CLOSE)
 
 
 async def test_rfc6455_7_close_frame_is_answered(gateway: GatewayProcess) -> None:
@@ -105,7 +105,7 @@ async def test_rfc6455_7_close_frame_is_answered(gateway: GatewayProcess) -> Non
         assert await wire.close_code() == 1000
 
 
-async def test_rfc6455_7_client_that_disconnects_without_a_close_frame_is_removed(gateway: GatewayProcess) -> None:
+async def test_rfc6455_7_abrupt_disconnect_removes_client(gateway: GatewayProcess) -> None:
     async with opened(gateway) as wire:
         wire.writer.write_eof()
         assert await wire.is_cut()

@@ -1,4 +1,4 @@
-"""A client that can say anything: bytes and frames as no library would send them."""
+"""A low-level client that sends arbitrary bytes and malformed frames."""
 
 import asyncio
 import itertools
@@ -137,9 +137,9 @@ class RawConnection:
 
     async def frame_of(self, opcode: int) -> Frame:
         """The next frame of that kind; others are passed over."""
-        while (got := await self.frame()).opcode != opcode:
+        while (reply := await self.frame()).opcode != opcode:
             pass
-        return got
+        return reply
 
     async def message_of(self, message_type: str) -> dict[str, Any]:
         """The next message of that type; others are passed over."""
@@ -160,13 +160,13 @@ class RawConnection:
         Nothing may come behind a close frame (§5.5.1), and the server ends the connection (§7.1.1).
         """
         try:
-            while (got := await self.frame()).opcode != CLOSE:
+            while (reply := await self.frame()).opcode != CLOSE:
                 pass
         except (asyncio.IncompleteReadError, ConnectionError):
             return None
         with suppress(ConnectionError):
             assert not await self.reader.read(), "something came behind the close frame"
-        return int.from_bytes(got.payload[:2], "big") if got.payload else 0
+        return int.from_bytes(reply.payload[:2], "big") if reply.payload else 0
 
     async def is_cut(self) -> bool:
         """Read to the end of the connection."""

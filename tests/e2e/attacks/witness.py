@@ -1,4 +1,4 @@
-"""The other clients: they notice whatever an attack does to those who did nothing."""
+"""Well-behaved clients that measure an attack's effect on other users."""
 
 import asyncio
 import http.client
@@ -100,9 +100,9 @@ async def witnessing(gateway: GatewayProcess) -> AsyncIterator[Witness]:
 
 async def _last_word(witness: Witness, socket: websockets.ClientConnection) -> None:
     """Whatever was sent before its pong must have come before it."""
-    asked = sum(message["type"] == "pong" for message in witness.messages)
+    pong_count = sum(message["type"] == "pong" for message in witness.messages)
     await socket.send('{"type":"ping"}')
-    while sum(message["type"] == "pong" for message in witness.messages) <= asked:
+    while sum(message["type"] == "pong" for message in witness.messages) <= pong_count:
         await witness.pongs.get()
 
 
@@ -110,15 +110,15 @@ async def _last_word(witness: Witness, socket: websockets.ClientConnection) -> N
 async def comparing(gateway: GatewayProcess) -> AsyncIterator[None]:
     """Measure how long another client waits during an attack, and repeat the attack with harmless bytes."""
     gateway.sent.clear()
-    with _waits(gateway) as attacked:
+    with _waits(gateway) as attack_waits:
         yield
     sizes = gateway.sent[:]
-    with _waits(gateway) as compared:
+    with _waits(gateway) as baseline_waits:
         await _send_harmless(gateway, sizes)
-    limit_s = 3 * max(compared) + NOISE_S
-    assert max(attacked) <= limit_s, (
-        f"another client waited for {max(attacked):.2f} s of the gateway's processor time, "
-        f"and for {max(compared):.2f} s while the same number of harmless bytes came"
+    limit_s = 3 * max(baseline_waits) + NOISE_S
+    assert max(attack_waits) <= limit_s, (
+        f"another client waited for {max(attack_waits):.2f} s of the gateway's processor time, "
+        f"and for {max(baseline_waits):.2f} s while the same number of harmless bytes came"
     )
 
 

@@ -1,4 +1,4 @@
-"""The command `helios-gateway` as a process, and Node."""
+"""Fixtures for a `helios-gateway` process and Node.js."""
 
 import asyncio
 import os

@@ -1,6 +1,6 @@
-"""The guide's own clients, cut out of its text and run as printed, against `helios-gateway --port 8080`.
+"""Run the example clients from the Helios protocol docs, unmodified, against `helios-gateway --port 8080`.
 
-The guide is not part of the repository: HELIOS_GUIDE is the path of its text. Without it, these tests are skipped,
+Those docs are not in the repository: set HELIOS_GUIDE to their path. Without it, these tests are skipped,
 also in CI. They need port 8080. The clients of `test_own_*.py` do the same, and always run.
 """
 
@@ -141,7 +141,7 @@ async def test_the_bash_client_works_as_printed(serve_at: object, tmp_path: Path
 
 @pytest.mark.real_server
 @pytest.mark.usefixtures("port_8080")
-async def test_both_clients_continue_after_the_leader_of_etcd_is_killed(
+async def test_both_clients_survive_etcd_leader_kill(
     create_cluster: Callable[..., Cluster], node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))

@@ -27,7 +27,7 @@ async def take(socket: websockets.ClientConnection, message_type: str) -> dict[s
                 return message
 
 
-async def test_python_client_connects_with_the_token_in_query_or_header(gateway_url: str, token: str) -> None:
+async def test_python_client_token_in_query_or_header(gateway_url: str, token: str) -> None:
     url = gateway_url.replace("http", "ws") + "/ws/cluster"
     by_query = websockets.connect(f"{url}?token={token}")
     by_header = websockets.connect(f"{url}?node=node3", additional_headers={"Authorization": f"Bearer {token}"})

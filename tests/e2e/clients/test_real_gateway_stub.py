@@ -38,7 +38,7 @@ async def test_handshake_failures_match_the_captures(gateway: FakeGoGateway, cap
     good = gateway.accounts.make_token("admin")
     of_viewer = gateway.accounts.make_token("viewer")
     foreign = FakeGoGateway().accounts.make_token("admin")
-    there = {entry["case"]: entry for entry in loaded(captures / "handshake_failures.json")}
+    captured_cases = {entry["case"]: entry for entry in loaded(captures / "handshake_failures.json")}
     for case, query, token in (
         ("no_token", "", ""),
         ("bad_token_query", f"?token={UNKNOWN_TOKEN}", ""),
@@ -49,11 +49,13 @@ async def test_handshake_failures_match_the_captures(gateway: FakeGoGateway, cap
         ("lowercase_bearer", "", f"bearer {good}"),
     ):
         status, _, body = await ask(gateway, "GET", f"/ws/cluster{query}", token)
-        assert (status, body) == (int(there[case]["status_line"].split()[1]), there[case]["body"]), case
+        assert (status, body) == (int(captured_cases[case]["status_line"].split()[1]), captured_cases[case]["body"]), (
+            case
+        )
 
 
 async def test_login_responses_match_the_captures(gateway: FakeGoGateway, captures: Path) -> None:
-    there = loaded(captures / "rest_auth.json")
+    captured_responses = loaded(captures / "rest_auth.json")
     login = "/api/v1/auth/login"
     for case, method, path, body in (
         ("login ok", "POST", login, '{"username":"admin","password":"admin123"}'),
@@ -64,30 +66,32 @@ async def test_login_responses_match_the_captures(gateway: FakeGoGateway, captur
         ("POST /api/auth/login (path of examples/websocket)", "POST", "/api/auth/login", "{}"),
     ):
         status, _, text = await ask(gateway, method, path, body=body)
-        assert status == there[case]["status"], case
+        assert status == captured_responses[case]["status"], case
         if status == 200:
             lengths = {key: len(value) for key, value in json.loads(text).items()}
-            assert lengths == {key: len(value) for key, value in there[case]["body"].items()}
+            assert lengths == {key: len(value) for key, value in captured_responses[case]["body"].items()}
         else:
-            assert text == there[case]["body"], case
+            assert text == captured_responses[case]["body"], case
 
 
 @pytest.mark.parametrize("name", ["rest_leader.json", "rest_follower.json"])
 async def test_rest_responses_match_the_captures(gateway: FakeGoGateway, captures: Path, name: str) -> None:
     gateway.script_rest(captures / name)
     admin, viewer = (gateway.accounts.make_token(user) for user in ("admin", "viewer"))
-    for call, there in loaded(captures / name).items():
+    for call, capture in loaded(captures / name).items():
         path, token = {
             "status without auth": ("/admin/cluster/status", ""),
             "status bad token": ("/admin/cluster/status", UNKNOWN_TOKEN),
             "status as readonly": ("/admin/cluster/status", viewer),
         }.get(call, (call, admin))
         status, content_type, text = await ask(gateway, "GET", path, token)
-        assert (status, content_type) == (there["status"], there["content_type"]), call
-        assert text == there["body"] if isinstance(there["body"], str) else json.loads(text) == there["body"], call
+        assert (status, content_type) == (capture["status"], capture["content_type"]), call
+        assert text == capture["body"] if isinstance(capture["body"], str) else json.loads(text) == capture["body"], (
+            call
+        )
 
 
-async def test_stub_crashes_if_a_client_disconnects_before_the_first_message() -> None:
+async def test_stub_crashes_on_early_disconnect() -> None:
     gateway = FakeGoGateway(first_status_s=60.0)
     await gateway.start()
     headers = {"Authorization": gateway.accounts.make_token("admin")}

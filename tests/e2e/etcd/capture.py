@@ -1,4 +1,4 @@
-"""Records the captures in `tests/fixtures/etcd` again: `python -m tests.e2e.etcd.capture NAME...`."""
+"""Regenerate the captures in `tests/fixtures/etcd`: `python -m tests.e2e.etcd.capture NAME...`."""
 
 import asyncio
 import json
@@ -156,8 +156,8 @@ async def record(fault: Callable[[Capture], Awaitable[None]]) -> None:
         try:
             await cluster.start()
             await cluster.repair()
-            leader, wanted = await cluster.wait_for_leader(), cluster.members["n2" if fault is leader_killed else "n1"]
-            await cluster.transfer_leadership(leader, wanted)
+            leader, target = await cluster.wait_for_leader(), cluster.members["n2" if fault is leader_killed else "n1"]
+            await cluster.transfer_leadership(leader, target)
             capture = Capture(cluster)
             for member in cluster.members.values():
                 capture.watch(member)

@@ -1,8 +1,8 @@
-"""Rebuilds the files and ports of each distribution with real etcd, and checks that the program finds all members.
+"""Recreate each distribution's files and ports with real etcd, and check that all members are discovered.
 
 Each layout has network, mount and process namespaces and a root folder of its own, so it can use the real paths and
-ports. Member N is the machine 10.0.0.N, and the program runs on the first one. What the others serve on their own
-loopback interface is out of its reach.
+ports. Member N is the machine 10.0.0.N, and the program runs on the first one. It cannot reach the other members'
+loopback interfaces.
 
 This table is written independently of the program's table.
 """
@@ -204,9 +204,9 @@ def _write_certificates(layout: Layout) -> None:
 
 
 def _for_servers_only(model: x509.Certificate, authority: trustme.CA) -> x509.Certificate:
-    kept = [extension for extension in model.extensions if not isinstance(extension.value, x509.ExtendedKeyUsage)]
+    extensions = [extension for extension in model.extensions if not isinstance(extension.value, x509.ExtendedKeyUsage)]
     times = model.not_valid_before_utc.replace(tzinfo=None), model.not_valid_after_utc.replace(tzinfo=None)
-    builder = x509.CertificateBuilder(model.issuer, model.subject, model.public_key(), 1, *times, kept)
+    builder = x509.CertificateBuilder(model.issuer, model.subject, model.public_key(), 1, *times, extensions)
     builder = builder.add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
     return builder.sign(authority._private_key, hashes.SHA256())
 

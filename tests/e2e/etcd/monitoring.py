@@ -1,4 +1,4 @@
-"""Monitors a real etcd during a test."""
+"""Monitor a real etcd cluster during a test."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,4 +1,4 @@
-"""The commands of the advice, pasted into a shell that is set up for another cluster."""
+"""Run the suggested commands in a shell that is configured for a different cluster."""
 
 import asyncio
 import os
@@ -18,16 +18,16 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.real_server
 
 
-async def test_each_etcdctl_command_reads_the_cluster_that_is_shown_and_changes_nothing(
+async def test_etcdctl_commands_only_read_shown_cluster(
     create_cluster: Callable[..., Cluster], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    shown = create_cluster(size=1)
+    shown_cluster = create_cluster(size=1)
     other = create_cluster(size=1)
-    for cluster in (shown, other):
+    for cluster in (shown_cluster, other):
         await cluster.start()
         await cluster.write()
     monkeypatch.setenv("ETCDCTL_ENDPOINTS", other.members["n1"].url)
-    async with monitored(shown) as (monitor, _incidents):
+    async with monitored(shown_cluster) as (monitor, _incidents):
         await until(lambda: bool(reporting(monitor) and monitor.state.members))
         steps = [
             step
@@ -37,13 +37,13 @@ async def test_each_etcdctl_command_reads_the_cluster_that_is_shown_and_changes_
         ]
     (folder := tmp_path / "shell").mkdir()
     variables = os.environ | {"PATH": f"{Path(ETCD).parent}:{os.defpath}", "ETCDCTL_DISCOVERY_SRV": "other.invalid"}
-    before = await shown.call("maintenance/status")
+    before = await shown_cluster.call("maintenance/status")
     output = ""
     for command in {step.command for step in steps if "etcdctl" in step.command}:
         shell = ["bash", "-o", "pipefail", "-c", command]
         output += await asyncio.to_thread(subprocess.check_output, shell, cwd=folder, env=variables, text=True)
-    assert shown.members["n1"].url in output
+    assert shown_cluster.members["n1"].url in output
     assert other.members["n1"].url not in output
     # Each change of keys, members or alarms is an entry in the Raft log.
-    assert (await shown.call("maintenance/status"))["raftIndex"] == before["raftIndex"]
+    assert (await shown_cluster.call("maintenance/status"))["raftIndex"] == before["raftIndex"]
     assert list(folder.iterdir()) == []

@@ -1,4 +1,4 @@
-"""The program connects wherever etcdctl does, and otherwise says why. Real etcd, with etcdctl as the judge."""
+"""The app connects to real etcd whenever etcdctl does, and otherwise reports the cause."""
 
 import asyncio
 import re
@@ -46,9 +46,9 @@ def without_key_usage(authority: trustme.CA) -> trustme.Blob:
     """Return the certificate of a root as `openssl req -x509` makes it."""
     old = x509.load_pem_x509_certificate(authority.cert_pem.bytes())
     key = serialization.load_pem_private_key(authority.private_key_pem.bytes(), None)
-    kept = [extension for extension in old.extensions if not isinstance(extension.value, x509.KeyUsage)]
+    extensions = [extension for extension in old.extensions if not isinstance(extension.value, x509.KeyUsage)]
     times = (old.not_valid_before_utc.replace(tzinfo=None), old.not_valid_after_utc.replace(tzinfo=None))
-    builder = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), 1, *times, kept)
+    builder = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), 1, *times, extensions)
     return trustme.Blob(builder.sign(key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM))  # type: ignore[arg-type]
 
 
@@ -188,7 +188,7 @@ async def test_ca_that_etcdctl_accepts_is_trusted(server: Server, trusted: trust
     assert (await first_change(options))[0] is Phase.LIVE
 
 
-async def test_check_has_the_steps_of_etcd_and_warns_if_verification_is_skipped(server: Server) -> None:
+async def test_check_lists_steps_and_warns_if_unverified(server: Server) -> None:
     server.present(trustme.CA().issue_cert("other.example", **PAST))  # type: ignore[arg-type]
     options = server.options(ca_file=None, insecure_skip_tls_verify=True, metrics_port=server.metrics_port)
     confirm_with_etcdctl(options)
@@ -225,7 +225,7 @@ async def assert_failure(options: SourceOptions, step: CheckStep, pattern: str) 
     ],
     ids=["none", "expired", "not yet valid", "foreign"],
 )
-async def test_rejected_client_certificate_is_named(
+async def test_rejected_client_certificate_is_reported(
     server: Server, certificate: trustme.LeafCert | None, pattern: str
 ) -> None:
     options = server.options(cert_file=certificate and client_file(certificate))
@@ -241,17 +241,17 @@ async def test_rejected_client_certificate_is_named(
     ],
     ids=["foreign", "wrong name", "expired"],
 )
-async def test_untrusted_server_certificate_is_named(
+async def test_untrusted_server_certificate_is_reported(
     server: Server, certificate: trustme.LeafCert, pattern: str
 ) -> None:
     server.present(certificate)
     await assert_failure(server.options(), CheckStep.TLS, pattern)
 
 
-async def test_port_with_the_other_kind_of_transport_is_named(server: Server) -> None:
+async def test_transport_mismatch_is_reported(server: Server) -> None:
     await assert_failure(server.options("127.0.0.1:{0.plain_port}"), CheckStep.TLS, "does not use TLS.*etcd://")
-    plain = server.options("127.0.0.1:{0.port}", ca_file=None, cert_file=None)
-    await assert_failure(plain, CheckStep.MEMBER_STATUS, "requires TLS.*--cacert")
+    plaintext_options = server.options("127.0.0.1:{0.port}", ca_file=None, cert_file=None)
+    await assert_failure(plaintext_options, CheckStep.MEMBER_STATUS, "requires TLS.*--cacert")
 
 
 async def test_renewed_client_certificate_is_used_without_a_restart(server: Server) -> None:

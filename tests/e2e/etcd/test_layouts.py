@@ -27,5 +27,5 @@ def _can_build(etcd_version: str) -> None:
     "layout", [layout for layout in LAYOUTS if layout.is_quick or IS_FUZZING], ids=lambda item: item.name
 )
 def test_local_cluster_is_found(layout: Layout) -> None:
-    done = run(layout)
-    assert done.returncode == 0, done.stdout + done.stderr
+    process = run(layout)
+    assert process.returncode == 0, process.stdout + process.stderr

@@ -54,7 +54,7 @@ async def through(front: tuple[str, ...], cluster: Cluster) -> AsyncIterator[tup
             process.kill()
 
 
-async def test_members_that_can_be_reached_are_watched_without_the_front(
+async def test_reachable_members_are_monitored_directly(
     create_cluster: Callable[..., Cluster],
 ) -> None:
     async with through(PROXY, create_cluster()) as (monitor, front):
@@ -69,7 +69,7 @@ async def test_members_that_can_be_reached_are_watched_without_the_front(
 
 
 @pytest.mark.parametrize("front", [BALANCER, PROXY], ids=["balancer", "proxy"])
-async def test_members_that_only_the_front_reaches_are_watched_through_it(
+async def test_hidden_members_are_monitored_via_balancer(
     front: tuple[str, ...], create_cluster: Callable[..., Cluster]
 ) -> None:
     cluster = create_cluster()
@@ -88,7 +88,7 @@ async def test_members_that_only_the_front_reaches_are_watched_through_it(
             assert all(observer.connection.cause is not Cause.REFUSED for observer in monitor.state.observers.values())
 
 
-async def test_cluster_whose_list_the_proxy_hides_is_not_called_healthy(create_cluster: Callable[..., Cluster]) -> None:
+async def test_hidden_member_list_is_not_healthy(create_cluster: Callable[..., Cluster]) -> None:
     cluster = create_cluster()
     async with through(HIDING_PROXY, cluster) as (monitor, _process):
         await until(lambda: "hides the member list" in monitor.state.health.text)

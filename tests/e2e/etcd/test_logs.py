@@ -1,4 +1,4 @@
-"""The truth from log lines that real members wrote during faults: see `fixtures/captured_logs`."""
+"""Ground truth derived from real member logs during faults. See `fixtures/captured_logs`."""
 
 import pytest
 
@@ -14,10 +14,10 @@ LED = leaderships(TRUTHS)
 
 
 def test_leaderships_have_member_and_term() -> None:
-    assert [(led.member, led.term) for led in LED] == [("n2", 2), ("n3", 3), ("n2", 4), ("n1", 5)]
+    assert [(leadership.member, leadership.term) for leadership in LED] == [("n2", 2), ("n3", 3), ("n2", 4), ("n1", 5)]
 
 
-def test_leadership_lasts_if_the_logs_end_with_it() -> None:
+def test_last_leadership_is_ongoing() -> None:
     end_s = LED[-1].start_s
     last = leaderships([truth for truth in TRUTHS if truth.at_s <= end_s])[-1]
     assert last.member == "n1"
@@ -50,7 +50,7 @@ def test_leader_without_quorum_is_no_leader() -> None:
     assert was_right(TRUTHS, "term", 5, end_s, end_s)
 
 
-def test_period_includes_what_was_true_when_it_began() -> None:
+def test_period_includes_initial_state() -> None:
     start_s = LED[0].start_s
     assert was_right(TRUTHS, "leader", "n2", start_s + 0.1, start_s + 0.2)
     assert not was_right(TRUTHS, "leader", "n3", start_s + 0.1, start_s + 0.2)

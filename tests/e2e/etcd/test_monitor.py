@@ -1,4 +1,4 @@
-"""The monitor says nothing false about a real etcd cluster during faults. The logs of the members are the truth."""
+"""The monitor makes no false statements about real etcd during faults. Member logs are the ground truth."""
 
 import asyncio
 import random
@@ -71,19 +71,19 @@ class Watch:
 
     def statements(self) -> dict[str, Hashable]:
         """Return what the monitor says at present, by question."""
-        stated = all_statements(assess(self._monitor.state))
-        return {question: answer for question, answer in stated.items() if question.partition(" ")[0] in QUESTIONS}
+        claims = all_statements(assess(self._monitor.state))
+        return {question: answer for question, answer in claims.items() if question.partition(" ")[0] in QUESTIONS}
 
     async def until_right(self, *unknown: str) -> None:
         """Wait until the answers to all questions are right. Those to `unknown` ones may be missing."""
 
         def is_right() -> bool:
             truth = self._cluster.read_truth()[-1]
-            stated = self.statements()
-            members = [question for question in stated if question.startswith("reachability")]
+            claims = self.statements()
+            members = [question for question in claims if question.startswith("reachability")]
             return len(members) == len(self._cluster.members) and all(
                 truth.is_right(question, answer) or (answer == UNKNOWN and question in unknown)
-                for question, answer in stated.items()
+                for question, answer in claims.items()
             )
 
         await until(is_right)
@@ -94,8 +94,8 @@ class Watch:
         start_s = self._stated[0][1]
         return [
             f"{at_s - start_s:.1f} s: {question} {answer}"
-            for since_s, at_s, stated in self._stated
-            for question, answer in stated.items()
+            for since_s, at_s, claims in self._stated
+            for question, answer in claims.items()
             # The failure tolerance follows from a list of members that is up to five seconds old.
             if answer != UNKNOWN
             and question not in {"tolerance", *self.not_logged}
@@ -181,14 +181,14 @@ async def fill_quota(cluster: Cluster, watch: Watch) -> None:
 
 
 async def replace_member_with_empty_disk(cluster: Cluster, watch: Watch) -> None:
-    removed = await find_follower(cluster)
-    removed.kill()
-    removed.erase_disk()
+    old_member = await find_follower(cluster)
+    old_member.kill()
+    old_member.erase_disk()
     # It crashes if it gets a heartbeat before the first entries.
-    cluster.restart(removed)
+    cluster.restart(old_member)
     await watch.until_right()
-    await cluster.remove_member(removed)
-    learner = await cluster.add_learner(f"{removed.name}new", removed)
+    await cluster.remove_member(old_member)
+    learner = await cluster.add_learner(f"{old_member.name}new", old_member)
     cluster.restart(learner)
     await cluster.wait_until_ready(learner)
     await watch.until_right()

@@ -1,4 +1,4 @@
-"""Commands that are started during an outage of a real etcd cluster stay, and say what they see."""
+"""Commands started during a real etcd outage keep running and report the cluster's state."""
 
 import asyncio
 import subprocess
@@ -25,7 +25,7 @@ def read_until(process: subprocess.Popen[str], wanted: str) -> str:
     pytest.fail(text + process.communicate()[1])
 
 
-async def test_members_are_remembered_and_a_missing_quorum_is_named(
+async def test_remembers_members_and_reports_lost_quorum(
     create_cluster: Callable[..., Cluster], shell: Shell, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"):

@@ -1,4 +1,4 @@
-"""What needs attention although all members of a real etcd cluster run, and what the monitor says about it."""
+"""Problems that the monitor reports while all members of a real etcd cluster are running."""
 
 import base64
 import datetime as dt
@@ -33,7 +33,7 @@ def causes(incidents: list[Incident]) -> list[tuple[str, bool]]:
     return [(fault.cause, fault.until_ns is not None) for fault in faults if fault.cause not in OF_BUSY_MACHINE]
 
 
-async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_disarmed(
+async def test_full_database_critical_until_defrag_and_disarm(
     create_cluster: Callable[..., Cluster],
 ) -> None:
     cluster = create_cluster(options=["--quota-backend-bytes=20000000"])
@@ -49,17 +49,17 @@ async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_
         await until(lambda: all(finding.cause in OF_BUSY_MACHINE for finding in monitor.state.health.findings))
 
 
-async def test_member_that_was_added_and_not_started_counts_for_the_quorum(
+async def test_unstarted_member_counts_for_quorum(
     create_cluster: Callable[..., Cluster],
 ) -> None:
     cluster = create_cluster()
     await cluster.start()
     async with monitored(cluster) as (monitor, incidents):
         await until(lambda: monitor.state.health.tolerance == 1)
-        added = await cluster.call("cluster/member/add", {"peerURLs": ["http://127.0.0.1:9"]})
+        response = await cluster.call("cluster/member/add", {"peerURLs": ["http://127.0.0.1:9"]})
         await until(lambda: ("membership_change", False) in causes(incidents))
         await until(lambda: (monitor.state.health.level, monitor.state.health.tolerance) == (Health.DEGRADED, 0))
-        await cluster.call("cluster/member/remove", {"ID": added["member"]["ID"]})
+        await cluster.call("cluster/member/remove", {"ID": response["member"]["ID"]})
         await until(lambda: monitor.state.health.tolerance == 1)
 
 
@@ -71,9 +71,9 @@ async def test_expiring_certificate_is_found_and_data_is_compared(
     authority.cert_pem.write_to_path(paths["ca"])
     expires = dt.datetime.now(dt.UTC) + dt.timedelta(days=5, hours=1)
     for name in ("server", "client"):
-        issued = authority.issue_cert("127.0.0.1", not_after=expires)
-        issued.cert_chain_pems[0].write_to_path(paths[name])
-        issued.private_key_pem.write_to_path(paths[f"{name}_key"])
+        certificate = authority.issue_cert("127.0.0.1", not_after=expires)
+        certificate.cert_chain_pems[0].write_to_path(paths[name])
+        certificate.private_key_pem.write_to_path(paths[f"{name}_key"])
     cluster = create_cluster(certificates=Certificates(**paths))
     await cluster.start()
     files = Tls(str(paths["ca"]), str(paths["client"]), str(paths["client_key"]))
@@ -92,13 +92,13 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
     cluster = create_cluster()
     await cluster.start()
     await cluster.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(b"the right value").decode()})
-    damaged = cluster.members["n3"]
+    corrupt_member = cluster.members["n3"]
     await until(lambda: _database(tmp_path).read_bytes().count(b"the right value") > 0)
-    await cluster.defragment(damaged)  # waits for the commit: a value is in the file before that
-    damaged.kill()
+    await cluster.defragment(corrupt_member)  # waits for the commit: a value is in the file before that
+    corrupt_member.kill()
     _database(tmp_path).write_bytes(_database(tmp_path).read_bytes().replace(b"the right value", b"the wrong value"))
-    cluster.restart(damaged)
-    await cluster.wait_until_ready(damaged)
+    cluster.restart(corrupt_member)
+    await cluster.wait_until_ready(corrupt_member)
     async with monitored(cluster) as (monitor, incidents):
         await until(lambda: len(reporting(monitor)) == 3)
         assert "and replace n3:" in (await monitor.compare_data()).lines[-1]
@@ -109,17 +109,17 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
         assert health.reasons[0].text.startswith("The data of n3 differs from that of n1 and n2 at revision ")
 
 
-async def test_revision_that_prevents_a_comparison_is_the_difference(
+async def test_revision_mismatch_is_reported_as_difference(
     create_cluster: Callable[..., Cluster], tmp_path: Path
 ) -> None:
     cluster = create_cluster()
     await cluster.start()
     await cluster.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(b"the first value").decode()})
-    damaged = cluster.members["n3"]
+    corrupt_member = cluster.members["n3"]
     database = _database(tmp_path)
     await until(lambda: b"the first value" in database.read_bytes())
-    await cluster.defragment(damaged)  # waits for the commit
-    damaged.kill()
+    await cluster.defragment(corrupt_member)  # waits for the commit
+    corrupt_member.kill()
     async with monitored(cluster) as (monitor, _incidents):
         await until(lambda: monitor.state.health.leader in {"n1", "n2"})
         for _put in range(20):
@@ -128,15 +128,15 @@ async def test_revision_that_prevents_a_comparison_is_the_difference(
         # Its database claims ten entries that it has not applied.
         index = re.compile(rb"(?s)(?<=consistent_index).{8}")
         database.write_bytes(index.sub(lambda old: (int.from_bytes(old[0]) + 10).to_bytes(8), database.read_bytes()))
-        cluster.restart(damaged)
-        await cluster.wait_until_ready(damaged)
+        cluster.restart(corrupt_member)
+        await cluster.wait_until_ready(corrupt_member)
         await until(lambda: len(reporting(monitor)) == 3)
         result = await monitor.compare_data()
     assert result.lines[0].startswith("The data differs: n3 has applied all entries")
     assert result.not_compared == {"n3": "the revisions differ"}
 
 
-async def test_compaction_between_two_hashes_is_no_damage(
+async def test_compaction_between_hashes_is_not_corruption(
     create_cluster: Callable[..., Cluster], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = create_cluster()
@@ -166,7 +166,7 @@ def _database(folder: Path) -> Path:
     return folder / "cluster0/n3.etcd/member/snap/db"
 
 
-async def test_address_of_another_cluster_changes_nothing_about_the_first(
+async def test_foreign_address_does_not_affect_cluster(
     create_cluster: Callable[..., Cluster],
 ) -> None:
     first = create_cluster()

@@ -1,4 +1,4 @@
-"""etcd's own counters show what the program has asked of it."""
+"""Use etcd's request counters to verify that the monitor is read-only."""
 
 import re
 from collections import Counter
@@ -22,13 +22,13 @@ _COUNTER = re.compile(
 
 async def counters(cluster: Cluster) -> Counter[str]:
     """Return the calls by method, the entries of the Raft log, and the operations on keys, of all members."""
-    found: Counter[str] = Counter()
+    counts: Counter[str] = Counter()
     async with aiohttp.ClientSession() as http:
         for member in cluster.members.values():
             async with http.get(f"{member.url}/metrics") as response:
                 for method, name, value in _COUNTER.findall(await response.text()):
-                    found[method or name] += int(float(value))
-    return found
+                    counts[method or name] += int(float(value))
+    return counts
 
 
 async def test_monitor_reads_no_key_and_adds_nothing_to_the_log(create_cluster: Callable[..., Cluster]) -> None:

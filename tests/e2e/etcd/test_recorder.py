@@ -1,4 +1,4 @@
-"""`helios-gateway` in front of a real etcd cluster, while everything is killed in turn: no observation is lost."""
+"""No observation is lost while `helios-gateway` records real etcd and each process is killed in turn."""
 
 import asyncio
 import os
@@ -29,8 +29,8 @@ KILLS: Final = 60 if IS_FUZZING else 6
 
 def environment_in(home: Path) -> dict[str, str]:
     """Return the environment of a user with this home, who has not configured anything."""
-    kept = {name: value for name, value in os.environ.items() if not name.startswith(("HELIOS_", "XDG_"))}
-    return {**kept, "HOME": str(home)}
+    inherited_env = {name: value for name, value in os.environ.items() if not name.startswith(("HELIOS_", "XDG_"))}
+    return {**inherited_env, "HOME": str(home)}
 
 
 def add_account(home: Path) -> None:
@@ -96,7 +96,7 @@ async def test_history_is_complete_after_any_process_was_killed(
     gateway = Victim(home, "helios_desktop.service", "--cluster", f"etcd://{sources}", "--port", str(port))
     laptop = Victim(home, "tests.e2e.etcd.laptop", url, tmp_path / "laptop")
     journal = journal_at(url, tmp_path / "laptop")
-    recorded = home / ".local" / "share" / "helios-desktop" / "journals"
+    journal_dir = home / ".local" / "share" / "helios-desktop" / "journals"
     try:
         await until(lambda: is_complete(journal, 0))
         for _number in range(KILLS):
@@ -116,9 +116,11 @@ async def test_history_is_complete_after_any_process_was_killed(
     finally:
         laptop.kill()
         gateway.kill()
-    here = observations_of(journal)
-    there = observations_of(next(recorded.glob("*.journal")))
-    assert all(before.received_ns <= after.received_ns for before, after in pairwise(here))
-    assert len(set(here)) == len(here)
+    local_observations = observations_of(journal)
+    recorder_observations = observations_of(next(journal_dir.glob("*.journal")))
+    assert all(before.received_ns <= after.received_ns for before, after in pairwise(local_observations))
+    assert len(set(local_observations)) == len(local_observations)
     # The laptop can have the last second before a kill, which the gateway had not written yet.
-    assert set(there) - set(here) <= {item for item in there if item.received_ns > here[-1].received_ns}
+    assert set(recorder_observations) - set(local_observations) <= {
+        item for item in recorder_observations if item.received_ns > local_observations[-1].received_ns
+    }

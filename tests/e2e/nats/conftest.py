@@ -1,4 +1,4 @@
-"""Recorders that divide a fleet. These tests are skipped if nats-server is missing, except in CI."""
+"""Fixtures for recorders that shard a fleet. Tests are skipped if nats-server is missing, except in CI."""
 
 from collections.abc import Iterator
 from pathlib import Path

@@ -14,7 +14,7 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.real_server
 
 
-async def test_refused_login_is_reported_without_the_password_and_retried(
+async def test_refused_login_is_redacted_and_retried(
     server: NatsServer, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     coordinator = Coordinator(

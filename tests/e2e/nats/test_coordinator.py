@@ -1,4 +1,4 @@
-"""Three recorders in this process divide one simulated cluster, over a real NATS server."""
+"""Three in-process recorders coordinate over a real NATS server to monitor one simulated cluster."""
 
 import asyncio
 import signal
@@ -82,20 +82,20 @@ async def recorders(server: NatsServer, tmp_path: Path, monkeypatch: pytest.Monk
     monkeypatch.setattr(shared_cluster, "WARM_S", 0.0)
     monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {**DELAYS_S, "incident": 0.0})
     (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
-    made = Recorders(SimulatedCluster(Simulation(seed=7, nodes=3, is_stable=True), now_ns=make_clock()))
-    monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", made.deliver)
-    gateway = Gateway({"": made.nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
+    group = Recorders(SimulatedCluster(Simulation(seed=7, nodes=3, is_stable=True), now_ns=make_clock()))
+    monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", group.deliver)
+    gateway = Gateway({"": group.nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
     async with gateway.serving():
         addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
         for name in "abc":
             config = ClusterConfig("orders", addresses, Credentials("admin", "admin123"), saved_id=name)
             access = NatsConfig((f"nats://127.0.0.1:{server.port}",))
             (cluster,) = Coordinator(access, [config], SettingsFile(tmp_path), name).clusters.values()
-            made.tasks[cluster] = asyncio.create_task(cluster.run())
+            group.tasks[cluster] = asyncio.create_task(cluster.run())
         try:
-            yield made
+            yield group
         finally:
-            await made.stop(*made.tasks)
+            await group.stop(*group.tasks)
 
 
 async def first_recorded_ns(cluster: SharedCluster, target: Path) -> int:
@@ -150,16 +150,14 @@ async def test_undelivered_alert_and_history_survive_a_move(recorders: Recorders
     await recorders.nodes.apply(Stop("node3"))
     await until(lambda: bool(recorders.refused))
     await recorders.stop(*watchers)
-    refused = recorders.refused[0]
+    refused_alert = recorders.refused[0]
     recorders.refused = None
     await recorders.nodes.apply(Start("node3"))
-    await until(lambda: refused.id in {notification.id for notification in recorders.delivered})
+    await until(lambda: refused_alert.id in {notification.id for notification in recorders.delivered})
     assert await first_recorded_ns(successor, tmp_path / "part.helios") < began_ns
 
 
-async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
-    recorders: Recorders, server: NatsServer
-) -> None:
+async def test_all_alert_during_nats_hang_then_rebalance(recorders: Recorders, server: NatsServer) -> None:
     healths = [RecorderHealth({"orders": cluster}, Overload()) for cluster in recorders.tasks]
     clusters = await recorders.divided()
     await until(lambda: all(health.is_ready() for health in healths))
@@ -175,8 +173,8 @@ async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
     assert other._log_path is not None
     assert not other._log_path.exists()
     await recorders.nodes.apply(Start("node3"))
-    sent = recorders.delivered
-    await until(lambda: {alert.id for alert in sent} == {alert.id for alert in sent if alert.until_ns})
+    deliveries = recorders.delivered
+    await until(lambda: {alert.id for alert in deliveries} == {alert.id for alert in deliveries if alert.until_ns})
 
     bucket = holder._coordinator.alerts
     await bucket.put(holder.key, b"damaged", 60)
@@ -187,7 +185,7 @@ async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
     await until(is_replaced)
 
 
-async def test_alert_about_the_own_disk_is_ended_after_a_restart_without_the_cluster(
+async def test_disk_alert_ends_after_restart_without_cluster(
     recorders: Recorders, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.alerts.reconciler.UNSEEN_END_CHECKS", 4)
@@ -199,10 +197,10 @@ async def test_alert_about_the_own_disk_is_ended_after_a_restart_without_the_clu
     other._log_path.write_bytes(msgspec.json.encode({alert.id: entry}))
     other.resume()
     await until(lambda: not other.is_mine)
-    assert [(sent.id, bool(sent.until_ns)) for sent in recorders.delivered] == [("disk", True)]
+    assert [(delivery.id, bool(delivery.until_ns)) for delivery in recorders.delivered] == [("disk", True)]
 
 
-async def test_calm_cluster_is_handed_over_while_jetstream_stores_nothing(
+async def test_handover_while_jetstream_stores_nothing(
     recorders: Recorders, server: NatsServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     server.kill()

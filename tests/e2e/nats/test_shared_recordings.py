@@ -138,20 +138,20 @@ async def test_watcher_without_data_does_not_displace_the_other(
         assert {observation.kind for _seq, observation in reader.observations()} == {Kind.REST}
 
 
-async def test_each_finished_hour_is_stored_and_the_running_hour_after_a_move(
+async def test_stores_finished_hours_and_current_on_move(
     tmp_path: Path, nats: NatsConnection, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now_ns = BEGIN_NS - 2 * HOUR_NS
     monkeypatch.setattr(recordings, "time", SimpleNamespace(time_ns=lambda: now_ns, monotonic=time.monotonic))
     monkeypatch.setattr(recordings, "_PERIOD_S", 0.01)
-    shared = SharedRecordings(nats)
+    shared_recordings = SharedRecordings(nats)
 
     async def is_stored(seconds: range) -> bool:
         return await found(nats, tmp_path / "none.journal") == list(seconds)
 
-    async with in_background(shared.run(), "storing"):
-        with shared.storing(ORDERS, await record(tmp_path / "a.journal", *range(-10, 10))):
+    async with in_background(shared_recordings.run(), "storing"):
+        with shared_recordings.storing(ORDERS, await record(tmp_path / "a.journal", *range(-10, 10))):
             now_ns = BEGIN_NS + 10 * NS  # two hours at once, as after a long backlog
             await until(lambda: is_stored(range(-10, 0)))
         await until(lambda: is_stored(range(-10, 10)))
-        await until(lambda: not shared._pending)
+        await until(lambda: not shared_recordings._pending)

@@ -1,4 +1,4 @@
-"""An account file that does not exist yet, as the command line and the gateway see it."""
+"""Fixtures that give the CLI and the gateway access to an account file that does not exist yet."""
 
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,4 +1,4 @@
-"""Passwords that are quick to check."""
+"""Fast password hashing for tests."""
 
 import threading
 

@@ -319,8 +319,8 @@ async def test_deleted_account_file_blocks_logins_and_is_logged_once(
 def test_concurrent_first_accounts_are_all_added(tmp_path: Path) -> None:
     databases = [AccountDatabase(tmp_path / "accounts.sqlite") for _ in range(8)]
     with ThreadPoolExecutor(8) as pool:
-        for done in [pool.submit(add, database, f"user{number}") for number, database in enumerate(databases)]:
-            done.result()
+        for future in [pool.submit(add, database, f"user{number}") for number, database in enumerate(databases)]:
+            future.result()
     assert len(databases[0].list_accounts()) == 8
     for database in databases:
         database.close()
@@ -370,9 +370,7 @@ async def test_first_account_disables_the_demo_accounts_permanently(
     assert await accounts.verify("admin", "admin123") is LoginFailure.BUSY
 
 
-async def test_damaged_account_file_does_not_enable_the_demo_accounts(
-    database: AccountDatabase, file: AccountFile
-) -> None:
+async def test_damaged_file_keeps_demo_accounts_off(database: AccountDatabase, file: AccountFile) -> None:
     database.path.parent.mkdir()
     database.path.write_text("not a database" * 100)
     accounts = DemoOrStoredAccounts(file)
@@ -394,16 +392,14 @@ async def test_inaccessible_account_path_disables_the_demo_accounts(
     file.close()
 
 
-async def test_missing_account_file_does_not_enable_forbidden_demo_accounts(file: AccountFile) -> None:
+async def test_missing_file_keeps_forbidden_demo_accounts_off(file: AccountFile) -> None:
     accounts = DemoOrStoredAccounts(file, is_demo_allowed=False)
     assert not accounts.is_demo()
     assert accounts.find("admin") is None
     assert await accounts.verify("admin", "admin123") is LoginFailure.BUSY
 
 
-async def test_addresses_of_logins_are_limited_per_user_and_survive_a_restart(
-    database: AccountDatabase, passwords: WatchedPasswords
-) -> None:
+async def test_login_addresses_are_capped_and_persisted(database: AccountDatabase, passwords: WatchedPasswords) -> None:
     add(database)
     file = AccountFile(database.path, passwords)
     assert file.logins() == []
@@ -412,13 +408,13 @@ async def test_addresses_of_logins_are_limited_per_user_and_survive_a_restart(
     await file.save_login("ada", "192.0.2.2")
     await file.save_login("bob", "192.0.2.1")
     file.close()
-    restarted = AccountFile(database.path, passwords)
-    saved = restarted.logins()
-    restarted.close()
-    assert len(saved) == MAX_ADDRESSES + 1
+    reopened_file = AccountFile(database.path, passwords)
+    logins = reopened_file.logins()
+    reopened_file.close()
+    assert len(logins) == MAX_ADDRESSES + 1
     # The one that was used longest ago is deleted first.
-    assert saved[0] == ("ada", "192.0.2.3")
-    assert saved[-2:] == [("ada", "192.0.2.2"), ("bob", "192.0.2.1")]
+    assert logins[0] == ("ada", "192.0.2.3")
+    assert logins[-2:] == [("ada", "192.0.2.2"), ("bob", "192.0.2.1")]
 
 
 async def test_damaged_login_addresses_do_not_prevent_logins(

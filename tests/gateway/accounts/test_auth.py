@@ -144,8 +144,8 @@ async def test_refresh_token_works_once_and_keeps_the_session(auth: AuthService,
 
 
 async def test_refresh_token_reuse_revokes_the_session(auth: AuthService, caplog: pytest.LogCaptureFixture) -> None:
-    ended: list[Any] = []
-    auth.listen(ended.append)
+    revocations: list[Any] = []
+    auth.listen(revocations.append)
     first = await log_in(auth)
     other = await log_in(auth)
     second = refreshed(auth, first)
@@ -153,7 +153,7 @@ async def test_refresh_token_reuse_revokes_the_session(auth: AuthService, caplog
     third = refreshed(auth, second)
     assert third is not None
     assert refreshed(auth, first) is None
-    assert ended == [{sid_of(first)}]
+    assert revocations == [{sid_of(first)}]
     assert [auth.check(answer.token) for answer in (first, second, third)] == [None] * 3
     assert refreshed(auth, third) is None
     assert auth.session_state(sid_of(first)) is SessionState.REVOKED
@@ -168,7 +168,7 @@ async def test_forged_refresh_token_revokes_nothing(auth: AuthService) -> None:
     token = answer.refresh_token
     assert token is not None
     sid, number, proof = token.split(".")
-    for forged in (
+    for forgery in (
         "",
         ".",
         "..",
@@ -183,7 +183,7 @@ async def test_forged_refresh_token_revokes_nothing(auth: AuthService) -> None:
         f"{sid}.{'9' * 5000}.{proof}",
         f"{sid}.{number}.{proof[:-1]}\ud800",
     ):
-        assert auth.refresh(forged) is None, forged
+        assert auth.refresh(forgery) is None, forgery
     assert auth.check(answer.token) is not None
     assert auth.refresh(token) is not None
 
@@ -230,14 +230,14 @@ async def test_modified_token_is_rejected(auth: AuthService, cut: str) -> None:
     header, claims, signature = token.split(".")
     other_claims = (await log_in(auth, "viewer", "viewer123")).token.split(".")[1]
     assert auth.check(token) is not None
-    forged = {
+    forgery = {
         "header": f".{claims}.{signature}",
         "claims": f"{header}..{signature}",
         "signature": f"{header}.{claims}.",
         "end": token[:-1],
         "swapped": f"{header}.{other_claims}.{signature}",
     }
-    assert auth.check(forged[cut]) is None
+    assert auth.check(forgery[cut]) is None
 
 
 @pytest.mark.parametrize("algorithm", ["none", "None", "HS384", "HS512", "RS256", "ES256", "EdDSA", "hs256"])
@@ -246,13 +246,13 @@ async def test_other_jwt_algorithms_are_rejected(auth: AuthService, algorithm: s
     key = auth._keys.current()
     _, claims, signature = token.split(".")
     header = encoded({"alg": algorithm, "typ": "JWT", "kid": key.kid})
-    for signed in ("", signature):
-        assert auth.check(f"{header}.{claims}.{signed}") is None
+    for token_signature in ("", signature):
+        assert auth.check(f"{header}.{claims}.{token_signature}") is None
     if algorithm in {"HS384", "HS512"}:
         result = jwt.decode(token, options={"verify_signature": False})
         # Even by the right key.
-        signed = jwt.encode(result, key.secret + bytes(32), algorithm, headers={"kid": key.kid})
-        assert auth.check(signed) is None
+        token_signature = jwt.encode(result, key.secret + bytes(32), algorithm, headers={"kid": key.kid})
+        assert auth.check(token_signature) is None
 
 
 def forged(auth: AuthService, token: str, changes: dict[str, Any], kid: str | None = None) -> str:
@@ -309,7 +309,7 @@ async def test_clock_skew_of_five_seconds_is_tolerated(auth: AuthService, clock:
     assert auth.check(answer.token) is None
 
 
-async def test_signing_keys_rotate_and_old_ones_verify_their_tokens(clock: SecondsClock) -> None:
+async def test_rotated_keys_still_verify_old_tokens(clock: SecondsClock) -> None:
     auth = AuthService(DEMO_ACCOUNTS, now_s=clock, lifetimes=LIFETIMES)
     clock.now_s += 14.4
     old = await log_in(auth)
@@ -319,14 +319,14 @@ async def test_signing_keys_rotate_and_old_ones_verify_their_tokens(clock: Secon
     assert kids[0] != kids[1]
     clock.now_s += 8
     assert auth.check(old.token) is not None
-    renewed = refreshed(auth, new)
-    assert renewed is not None
+    new_tokens = refreshed(auth, new)
+    assert new_tokens is not None
     clock.now_s += 1.6
     # Both the token and its key have expired; the key for tokens with any expiry.
     assert auth._keys.find(kids[0]) is None
     assert auth._keys.find(kids[1]) is not None
-    assert jwt.get_unverified_header(renewed.token)["kid"] == kids[1]
-    assert auth.check(renewed.token) is not None
+    assert jwt.get_unverified_header(new_tokens.token)["kid"] == kids[1]
+    assert auth.check(new_tokens.token) is not None
 
 
 async def test_expired_signing_keys_are_removed(clock: SecondsClock) -> None:
@@ -347,16 +347,16 @@ async def test_logout_revokes_only_its_session(auth: AuthService) -> None:
     assert auth.check(other.token) is not None
 
 
-async def test_revocation_of_one_user_or_all_is_reported_immediately(auth: AuthService) -> None:
-    ended: list[Any] = []
-    auth.listen(ended.append)
+async def test_revocation_is_reported_immediately(auth: AuthService) -> None:
+    revocations: list[Any] = []
+    auth.listen(revocations.append)
     admins = [await log_in(auth) for _ in range(2)]
     viewer = await log_in(auth, "viewer", "viewer123")
     assert auth.revoke_user("admin") == 2
     assert auth.revoke_user("admin") == 0
     assert auth.check(viewer.token) is not None
     assert auth.revoke_all() == 1
-    assert ended == [{sid_of(answer) for answer in admins}, {sid_of(viewer)}]
+    assert revocations == [{sid_of(answer) for answer in admins}, {sid_of(viewer)}]
 
 
 @pytest.mark.parametrize(
@@ -368,18 +368,18 @@ async def test_changed_account_revokes_its_sessions(clock: SecondsClock, now: Ac
     accounts = Changing("ada", "bob")
     auth = AuthService(accounts, now_s=clock)
     ada, also_ada, bob = [await log_in(auth, name, name) for name in ("ada", "ada", "bob")]
-    ended: list[Any] = []
-    auth.listen(ended.append)
+    revocations: list[Any] = []
+    auth.listen(revocations.append)
     if now is None:
         del accounts.accounts["ada"]
     else:
         accounts.accounts["ada"] = now
     # A refresh does not wait for the periodic check of the accounts.
     assert refreshed(auth, ada) is None
-    assert ended == [{sid_of(ada)}]
+    assert revocations == [{sid_of(ada)}]
     await auth.check_accounts()
     assert accounts.reloads == 1
-    assert ended == [{sid_of(ada)}, {sid_of(also_ada)}]
+    assert revocations == [{sid_of(ada)}, {sid_of(also_ada)}]
     assert auth.check(bob.token) is not None
 
 
@@ -390,15 +390,15 @@ async def test_accounts_are_checked_periodically(clock: SecondsClock) -> None:
     assert running.cancelled()
 
 
-async def test_session_limit_removes_the_oldest_session_of_the_busiest_user(clock: SecondsClock) -> None:
+async def test_session_limit_evicts_oldest_of_busiest_user(clock: SecondsClock) -> None:
     auth = AuthService(Changing("ada", "eve"), now_s=clock, max_sessions=10)
     ada = await log_in(auth, "ada", "ada")
     first, second, *_ = [await log_in(auth, "eve", "eve") for _ in range(9)]
-    renewed = refreshed(auth, first)
-    assert renewed is not None
+    new_tokens = refreshed(auth, first)
+    assert new_tokens is not None
     await log_in(auth, "eve", "eve")
     assert auth.check(second.token) is None
-    assert auth.check(renewed.token) is not None
+    assert auth.check(new_tokens.token) is not None
     for _ in range(50):
         await log_in(auth, "eve", "eve")
     assert auth.check(ada.token) is not None

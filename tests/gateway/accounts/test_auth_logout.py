@@ -51,7 +51,7 @@ async def test_logout_closes_its_sockets_immediately(path: str) -> None:
         assert await served.ask("POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
 
 
-async def test_logout_errors_are_those_of_the_go_gateway(served: Served) -> None:
+async def test_logout_errors_match_go_gateway(served: Served) -> None:
     path = "/api/auth/logout"
     assert await served.ask("GET", path, headers=served.headers) == (405, "Method not allowed\n")
     assert await served.ask("POST", path) == (401, "Missing authorization\n")
@@ -113,8 +113,8 @@ async def test_refresh_token_reuse_closes_the_sockets_of_the_session(served: Ser
     assert await is_alive(socket)
     assert await served.ask("POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
     assert await close_of(socket) == REVOKED
-    renewed = {"Authorization": f"Bearer {json.loads(text)['token']}"}
-    assert (await served.ask("GET", "/admin/cluster/status", headers=renewed))[0] == 401
+    new_headers = {"Authorization": f"Bearer {json.loads(text)['token']}"}
+    assert (await served.ask("GET", "/admin/cluster/status", headers=new_headers))[0] == 401
     assert served.gateway.metrics.logins["reused"] == 1
 
 
@@ -150,7 +150,7 @@ async def test_changed_account_loses_its_sockets(file: AccountFile, command: Com
         assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 401
 
 
-async def test_disabled_and_unknown_accounts_look_like_a_wrong_password(file: AccountFile, command: Command) -> None:
+async def test_disabled_or_unknown_looks_like_wrong_password(file: AccountFile, command: Command) -> None:
     command("add", "ada")
     command("add", "bob")
     command("disable", "bob")
@@ -218,12 +218,12 @@ async def test_login_secrets_are_not_logged(
         await served.ask("POST", "/api/auth/login", json=typed_as_name)
         for _ in range(2):
             _, text = await served.ask("POST", "/api/auth/refresh", json={"refresh_token": served.refresh_token})
-        renewed = await served.log_in("ada", SECRET)
-        await (await served.http.ws_connect(f"{served.url}/ws/cluster?token={renewed['token']}")).close()
+        new_login = await served.log_in("ada", SECRET)
+        await (await served.http.ws_connect(f"{served.url}/ws/cluster?token={new_login['token']}")).close()
         await served.ask("POST", "/api/auth/logout", headers=served.headers)
     assert text == "Invalid token\n"
     assert "was used twice" in caplog.text
-    secrets = [SECRET, "the real passphrase", *(result[key] for key in ("token", "refresh_token")), renewed["token"]]
+    secrets = [SECRET, "the real passphrase", *(result[key] for key in ("token", "refresh_token")), new_login["token"]]
     assert [secret for secret in secrets if secret in caplog.text] == []
 
 
@@ -233,9 +233,9 @@ async def test_granted_admin_role_allows_access(file: AccountFile, command: Comm
     assert file.find("ada") is not None
     async with serving(accounts=file, is_logged_in=False) as served:
         await served.log_in("ada", SECRET)
-        with pytest.raises(aiohttp.WSServerHandshakeError) as refused:
+        with pytest.raises(aiohttp.WSServerHandshakeError) as exc_info:
             await served.open()
-        assert refused.value.status == 403
+        assert exc_info.value.status == 403
         database = AccountDatabase(file.path)
         database.set_role("ada", AccountRole.ADMIN)
         database.close()

@@ -36,11 +36,11 @@ class ScriptedTerminal:
 
 @pytest.fixture
 def terminal(monkeypatch: pytest.MonkeyPatch) -> ScriptedTerminal:
-    scripted = ScriptedTerminal()
+    fake_terminal = ScriptedTerminal()
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
-    monkeypatch.setattr("getpass.getpass", scripted)
+    monkeypatch.setattr("getpass.getpass", fake_terminal)
     monkeypatch.setattr("helios_desktop.service.user_command.Passwords", lambda: CHEAP)
-    return scripted
+    return fake_terminal
 
 
 @pytest.fixture
@@ -78,9 +78,7 @@ def add(run: Run, terminal: ScriptedTerminal) -> Callable[..., None]:
     return adding
 
 
-def test_first_account_is_added_after_entering_the_password_twice(
-    run: Run, terminal: ScriptedTerminal, database: AccountDatabase
-) -> None:
+def test_add_first_account_confirms_password(run: Run, terminal: ScriptedTerminal, database: AccountDatabase) -> None:
     terminal.answers = [SECRET, SECRET]
     code, out, err = run("add", "ada", "--role", "admin")
     assert code == 0
@@ -123,7 +121,7 @@ def test_password_and_role_can_be_changed(run: Run, add: Callable[..., None], da
 
 
 @pytest.mark.parametrize(
-    ("arguments", "says"),
+    ("arguments", "message"),
     [
         ([], "Missing command"),
         (["remove", "ada"], "No such command 'remove'"),
@@ -146,12 +144,12 @@ def test_password_and_role_can_be_changed(run: Run, add: Callable[..., None], da
     ],
 )
 def test_wrong_user_command_prints_one_line_and_exits_with_2(
-    run: Run, arguments: list[str], says: str, database: AccountDatabase
+    run: Run, arguments: list[str], message: str, database: AccountDatabase
 ) -> None:
     code, out, err = run(*arguments)
     assert code == 2
     assert out == ""
-    assert says in err
+    assert message in err
     assert err.count("\n") == 1
     assert err.startswith("helios-gateway: ")
     assert "\x1b" not in err
@@ -160,7 +158,7 @@ def test_wrong_user_command_prints_one_line_and_exits_with_2(
 
 
 @pytest.mark.parametrize(
-    ("arguments", "answers", "says"),
+    ("arguments", "answers", "message"),
     [
         (["add", "ada"], [], "already has an account ada: change it with passwd, role, disable or enable"),
         (["passwd", "eve"], [], "has no account eve: see `helios-gateway user list`"),
@@ -181,7 +179,7 @@ def test_failed_user_command_prints_one_line_and_exits_with_1(
     database: AccountDatabase,
     arguments: list[str],
     answers: list[str],
-    says: str,
+    message: str,
 ) -> None:
     add("ada")
     before = database.list_accounts()
@@ -189,14 +187,14 @@ def test_failed_user_command_prints_one_line_and_exits_with_1(
     code, out, err = run(*arguments)
     assert code == 1
     assert out == ""
-    assert says in err
+    assert message in err
     assert err.count("\n") == 1
     assert SECRET not in err
     assert database.list_accounts() == before
 
 
 @pytest.mark.parametrize(
-    ("content", "says"),
+    ("content", "message"),
     [
         (b"short\n", "a password must have"),
         (b"", "a password must have"),
@@ -207,13 +205,13 @@ def test_failed_user_command_prints_one_line_and_exits_with_1(
     ],
 )
 def test_password_file_is_checked(
-    run: Run, database: AccountDatabase, tmp_path: Path, content: bytes, says: str
+    run: Run, database: AccountDatabase, tmp_path: Path, content: bytes, message: str
 ) -> None:
     file = tmp_path / "secret"
     file.write_bytes(content)
     code, _, err = run("add", "ada", "--password-file", str(file))
     assert code == 1
-    assert says in err
+    assert message in err
     assert "horse" not in err
     assert not database.path.exists()
 
@@ -234,7 +232,7 @@ def test_ctrl_c_at_the_prompt_prints_no_traceback(run: Run, monkeypatch: pytest.
 
 
 @pytest.mark.skipif(sys.platform == "win32" or os.geteuid() != 0, reason="only root can change the owner of a file")
-def test_account_file_that_root_creates_belongs_to_the_user_of_its_folder(
+def test_root_creates_file_as_directory_owner(
     run: Run, terminal: ScriptedTerminal, tmp_path: Path, database: AccountDatabase
 ) -> None:
     os.chown(tmp_path, 1234, 1235)
@@ -259,16 +257,16 @@ def test_default_account_file_is_in_the_user_data_directory(
 
 
 def test_without_a_terminal_no_password_is_asked(tmp_path: Path) -> None:
-    ended = subprocess.run(
+    process = subprocess.run(
         [sys.executable, "-m", "helios_desktop.service", "user", "add", "ada", "--accounts", str(tmp_path / "a")],
         input=f"{SECRET}\n{SECRET}\n",
         capture_output=True,
         text=True,
         timeout=180,
     )
-    assert ended.returncode == 1
-    assert ended.stdout == ""
-    assert ended.stderr == (
+    assert process.returncode == 1
+    assert process.stdout == ""
+    assert process.stderr == (
         "helios-gateway: cannot ask for the password without a terminal: use --password-file FILE\n"
     )
 
@@ -288,23 +286,23 @@ def test_password_is_not_echoed_on_a_terminal(tmp_path: Path) -> None:
         stderr=its_end,
         start_new_session=True,
     )
-    shown = b""
+    output = b""
     for prompt in (b"Password for ada: ", b"Repeat the password: "):
-        shown += _read_until(terminal, prompt)
+        output += _read_until(terminal, prompt)
         os.write(terminal, f"{SECRET}\n".encode())
-    shown += _read_until(terminal, b"[accounts]")
+    output += _read_until(terminal, b"[accounts]")
     assert command.wait(180) == 0
     os.close(terminal)
     os.close(its_end)
-    assert SECRET.encode() not in shown
+    assert SECRET.encode() not in output
     assert [entry.account.username for entry in database.list_accounts()] == ["ada"]
     database.close()
 
 
 def _read_until(terminal: int, text: bytes) -> bytes:
-    read = b""
+    output = b""
     deadline = time.monotonic() + 180
-    while text not in read:
-        assert time.monotonic() < deadline, read
-        read += os.read(terminal, 1024)
-    return read
+    while text not in output:
+        assert time.monotonic() < deadline, output
+        output += os.read(terminal, 1024)
+    return output

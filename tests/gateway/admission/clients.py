@@ -1,4 +1,4 @@
-"""Clients that run into the limits, and one that must not notice it."""
+"""Clients that exceed the limits, and a well-behaved client that must be unaffected."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""Addresses of clients."""
+"""Client address classification."""
 
 import pytest
 

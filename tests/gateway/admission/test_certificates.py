@@ -51,9 +51,9 @@ class Authority:
 
     def renew(self) -> None:
         """Replace both files, as a renewal does."""
-        issued = self.issue()
-        self.put(self.certificate, issued.cert_chain_pems[0].bytes())
-        self.put(self.key, issued.private_key_pem.bytes())
+        leaf = self.issue()
+        self.put(self.certificate, leaf.cert_chain_pems[0].bytes())
+        self.put(self.key, leaf.private_key_pem.bytes())
 
     def put(self, path: Path, content: bytes) -> None:
         """Replace one file."""
@@ -127,7 +127,7 @@ async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.
 @pytest.mark.slow
 @loopback_addresses
 @pytest.mark.usefixtures("endless_grace")
-async def test_unfinished_tls_handshakes_count_against_the_address_limit(
+async def test_pending_handshakes_count_against_address_limit(
     authority: Authority, certificates: Certificates, caplog: pytest.LogCaptureFixture
 ) -> None:
     cluster = SimulatedCluster(Simulation(seed=1, is_stable=True), now_ns=lambda: 1_800_000_000_000_000_000)
@@ -146,32 +146,32 @@ async def test_unfinished_tls_handshakes_count_against_the_address_limit(
         # After their timeout, they no longer count.
         async with asyncio.timeout(60):
             assert [await reader.read() for reader, _writer in silence] == [b""] * 20
-        again = [await silent(port, "127.0.0.7") for _ in range(8)]
+        new_connections = [await silent(port, "127.0.0.7") for _ in range(8)]
         reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=authority.trust)
         assert gateway.metrics.refused["connections"] == 12
-        for _reader, item in [*silence, *again, (reader, writer)]:
+        for _reader, item in [*silence, *new_connections, (reader, writer)]:
             item.close()
     assert "which is the maximum" in caplog.text
 
 
 @pytest.mark.parametrize("code", [errno.ECONNABORTED, errno.ECONNRESET, errno.ENOTCONN])
-async def test_tls_client_that_disconnects_before_accept_blocks_no_others(
+async def test_disconnect_before_accept_blocks_no_others(
     secure: Secure, code: int, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Simulates macOS, Windows and Wine; Linux returns the dead connection."""
     accept = socket.socket.accept
-    gone = 3
+    failures_left = 3
 
     def accept_after_some(listener: socket.socket) -> tuple[socket.socket, Any]:
-        nonlocal gone
-        if gone:
-            gone -= 1
+        nonlocal failures_left
+        if failures_left:
+            failures_left -= 1
             raise OSError(code, os.strerror(code))
         return accept(listener)
 
     monkeypatch.setattr(socket.socket, "accept", accept_after_some)
     await secure.serial_shown()
-    assert gone == 0
+    assert failures_left == 0
     assert caplog.messages == []
 
 
@@ -242,14 +242,14 @@ async def test_incomplete_certificate_renewal_is_logged_once(
 
     certificates._file_versions = counted  # type: ignore[method-assign]
     watching = asyncio.create_task(certificates.watch(0.005))
-    issued = authority.issue()
-    authority.put(authority.certificate, issued.cert_chain_pems[0].bytes())
+    leaf = authority.issue()
+    authority.put(authority.certificate, leaf.cert_chain_pems[0].bytes())
     await until(lambda: "does not belong to the certificate" in caplog.text)
-    seen = looks
-    await until(lambda: looks > seen + 5)
+    previous_looks = looks
+    await until(lambda: looks > previous_looks + 5)
     assert caplog.text.count("the previous certificate stays in use") == 1
     assert await secure.serial_shown() == before
-    authority.put(authority.key, issued.private_key_pem.bytes())
+    authority.put(authority.key, leaf.private_key_pem.bytes())
     await secure.until_renewed(before)
     watching.cancel()
 
@@ -262,30 +262,30 @@ def test_temporarily_missing_certificate_does_not_fail(authority: Authority, cer
     certificates.reload()
 
 
-def test_invalid_certificate_is_one_sentence(authority: Authority, tmp_path: Path) -> None:
+def test_invalid_certificate_error_messages(authority: Authority, tmp_path: Path) -> None:
     other = authority.issue()
     mine = (authority.certificate, authority.key)
     foreign = tmp_path / "foreign.pem"
-    encrypted = tmp_path / "encrypted.pem"
+    encrypted_key = tmp_path / "encrypted.pem"
     nonsense = tmp_path / "nonsense.pem"
     foreign.write_bytes(other.private_key_pem.bytes())
     key = load_pem_private_key(authority.key.read_bytes(), None)
     secret = BestAvailableEncryption(b"key-secret")
-    encrypted.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, secret))
+    encrypted_key.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.TraditionalOpenSSL, secret))
     nonsense.write_text("no PEM")
-    for path in (foreign, encrypted, nonsense):
+    for path in (foreign, encrypted_key, nonsense):
         path.chmod(0o600)
-    for certificate, key_file, says in [
+    for certificate, key_file, message in [
         (mine[0], foreign, "foreign.pem does not belong to the certificate in"),
-        (mine[0], encrypted, "encrypted.pem is encrypted: use an unencrypted one"),
+        (mine[0], encrypted_key, "encrypted.pem is encrypted: use an unencrypted one"),
         (nonsense, mine[1], "are not a PEM certificate and its PEM key"),
         (mine[0], nonsense, "are not a PEM certificate and its PEM key"),
         (tmp_path, mine[1], "cannot read"),
     ]:
-        with pytest.raises(CertificateError) as refused:
+        with pytest.raises(CertificateError) as exc_info:
             Certificates(certificate, key_file)
-        assert says in str(refused.value)
-        assert "\n" not in str(refused.value)
+        assert message in str(exc_info.value)
+        assert "\n" not in str(exc_info.value)
 
 
 @pytest.mark.slow
@@ -311,15 +311,15 @@ def test_readable_tls_key_is_rejected_with_the_chmod_command(
     as_it_is = Path.stat
 
     def of_owner(path: Path, **options: Any) -> os.stat_result:
-        found = as_it_is(path, **options)
-        return os.stat_result((*found[:4], uid, *found[5:10]))
+        stat_result = as_it_is(path, **options)
+        return os.stat_result((*stat_result[:4], uid, *stat_result[5:10]))
 
-    with monkeypatch.context() as owned:
-        owned.setattr(Path, "stat", of_owner)
-        owned.setattr(os, "geteuid", lambda: euid)
-        with pytest.raises(CertificateError, match=rf"other users can read .*run `chmod {chmod} ") as refused:
+    with monkeypatch.context() as patch:
+        patch.setattr(Path, "stat", of_owner)
+        patch.setattr(os, "geteuid", lambda: euid)
+        with pytest.raises(CertificateError, match=rf"other users can read .*run `chmod {chmod} ") as exc_info:
             Certificates(authority.certificate, authority.key)
-        subprocess.run(["sh", "-c", str(refused.value).split("`")[1]], check=True)  # it is the test's own file
+        subprocess.run(["sh", "-c", str(exc_info.value).split("`")[1]], check=True)  # it is the test's own file
         Certificates(authority.certificate, authority.key)
 
 
@@ -340,18 +340,16 @@ async def test_renewed_tls_key_is_used_as_soon_as_it_is_private(
 def test_failed_certificate_reload_keeps_the_previous_files(
     authority: Authority, certificates: Certificates, tmp_path: Path
 ) -> None:
-    shown = certificates._current
+    previous = certificates._current
     with pytest.raises(CertificateError):
         certificates.reload(tmp_path / "gone.pem", authority.key)
-    assert certificates._current is shown
+    assert certificates._current is previous
     certificates.reload()
-    assert certificates._current is not shown
+    assert certificates._current is not previous
 
 
 @pytest.mark.slow
-async def test_plain_http_and_stuck_tls_handshakes_are_disconnected_silently(
-    secure: Secure, caplog: pytest.LogCaptureFixture
-) -> None:
+async def test_plain_http_and_stuck_handshakes_drop_silently(secure: Secure, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
     reader, writer = await asyncio.open_connection("127.0.0.1", secure.port)
     writer.write(b"GET /healthz?token=secret HTTP/1.1\r\nHost: localhost\r\n\r\n")

@@ -1,4 +1,4 @@
-"""The limits of sockets and connections, over real sockets: response, counter and log line."""
+"""Socket and connection limits, over real sockets: response, counter and log line."""
 
 import asyncio
 import logging
@@ -104,8 +104,8 @@ async def test_client_that_disconnects_before_accept_leaves_nothing(
         port = served.gateway.ports["node1"].number
         async with witness(served):
             for _ in range(50):
-                with socket.create_connection(("127.0.0.1", port)) as gone:
-                    gone.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", is_reset, 0))
+                with socket.create_connection(("127.0.0.1", port)) as connection:
+                    connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", is_reset, 0))
         assert (await raw(port, ASK)).startswith(b"HTTP/1.1 "), "the port is still open"
         await until(lambda: len(served.gateway.client_limits.connections) <= 1)
     assert not [record for record in caplog.records if record.levelno >= logging.ERROR]
@@ -124,10 +124,10 @@ async def test_connection_limit_returns_503_with_retry_after() -> None:
     async with serving(limits=replace(SLOW, connections=1)) as served, witness(served):
         port = served.gateway.ports["node1"].number
         answers = await asyncio.gather(*(raw(port, ASK) for _ in range(200)), return_exceptions=True)
-        whole = [answer for answer in answers if isinstance(answer, bytes) and answer]
+        responses = [answer for answer in answers if isinstance(answer, bytes) and answer]
         # Only a limited number stay open to read the response.
-        assert len(whole) >= served.gateway.client_limits.connections.surplus
-        assert all(answer.startswith(b"HTTP/1.1 503 ") and b"\r\nRetry-After: 5\r\n" in answer for answer in whole)
+        assert len(responses) >= served.gateway.client_limits.connections.surplus
+        assert all(answer.startswith(b"HTTP/1.1 503 ") and b"\r\nRetry-After: 5\r\n" in answer for answer in responses)
         assert served.gateway.metrics.refused["connections"] == 200
         assert len(served.gateway.client_limits.connections) == 1
 

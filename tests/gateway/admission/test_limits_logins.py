@@ -1,4 +1,4 @@
-"""The limits of logins, over real sockets: response, counter and log line."""
+"""Login limits, over real sockets: response, counter and log line."""
 
 import asyncio
 from collections import Counter
@@ -90,7 +90,7 @@ async def test_successful_login_lifts_the_wait_for_that_user_only() -> None:
         assert (await log_in(served, "admin", "admin123", "192.0.2.2"))[0] == 200
 
 
-async def test_login_from_a_known_address_does_not_queue_behind_strangers() -> None:
+async def test_known_address_skips_login_queue() -> None:
     guesses = ClientLimits(replace(SLOW, logins_waiting=1), Metrics(), DEMO_ACCOUNTS).login_throttle
     is_over = asyncio.Event()
 
@@ -142,11 +142,11 @@ async def test_full_login_queue_returns_503_with_retry_after(
 
     attempts = [asyncio.create_task(guesses.attempt(f"geheim{number}", "192.0.2.1", look)) for number in range(3)]
     await asyncio.sleep(0)
-    refused = await guesses.attempt("geheim4", "192.0.2.1", look)
-    assert isinstance(refused, web.Response)
-    assert refused.status == 503
-    assert refused.headers["Retry-After"] == "1"
-    assert refused.text == "Too many concurrent logins: try again in 1 s\n"
+    rejection = await guesses.attempt("geheim4", "192.0.2.1", look)
+    assert isinstance(rejection, web.Response)
+    assert rejection.status == 503
+    assert rejection.headers["Retry-After"] == "1"
+    assert rejection.text == "Too many concurrent logins: try again in 1 s\n"
     is_looked_at.set()
     assert await asyncio.gather(*attempts) == [LoginFailure.WRONG] * 3
     assert metrics.logins["busy"] == 1

@@ -1,4 +1,4 @@
-"""The limits of messages, over real sockets: response, counter and log line."""
+"""Message limits, over real sockets: response, counter and log line."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""The limits of requests, also behind a proxy, over real sockets: response, counter and log line."""
+"""Request limits, with and without a proxy, over real sockets: response, counter and log line."""
 
 import asyncio
 import contextlib
@@ -22,7 +22,7 @@ from tests.support.waiting import until
 
 
 @pytest.mark.slow
-async def test_slow_and_large_requests_are_rejected_counted_and_logged(caplog: pytest.LogCaptureFixture) -> None:
+async def test_slow_and_large_requests_are_rejected(caplog: pytest.LogCaptureFixture) -> None:
     async with serving(limits=replace(SLOW, header_s=0.1, body_s=0.1, body_bytes=100)) as served:
         port = served.gateway.ports["node1"].number
         head = b"POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n"
@@ -30,10 +30,10 @@ async def test_slow_and_large_requests_are_rejected_counted_and_logged(caplog: p
             assert b" 408 " in await raw(port, b"GET /ws/cluster?token=geheim HTTP/1.1\r\nHost: loc")
             assert b" 408 " in await raw(port, head % 50 + b'{"password":"geheim"')
             assert b" 413 " in await raw(port, head % 600 + b"geheim" * 100)
-        refused = served.gateway.metrics.refused
-        assert refused["header_time"] == 1
-        assert refused["body_time"] == 1
-        assert refused["body_size"] == 1
+        rejections = served.gateway.metrics.refused
+        assert rejections["header_time"] == 1
+        assert rejections["body_time"] == 1
+        assert rejections["body_size"] == 1
     assert logged(caplog, "no complete request header within 0.1 s") == 1
     assert logged(caplog, "body did not arrive in time") == 1
     assert logged(caplog, "body is too large") == 1
@@ -51,23 +51,21 @@ async def test_slow_and_large_requests_are_rejected_counted_and_logged(caplog: p
     ids=["first", "get", "post", "chunked"],
 )
 @pytest.mark.parametrize("is_pipelined", [True, False])
-async def test_every_request_header_on_a_connection_has_the_same_time_limit(
-    before: bytes, *, is_pipelined: bool
-) -> None:
+async def test_header_timeout_applies_to_every_request(before: bytes, *, is_pipelined: bool) -> None:
     async with serving(limits=replace(SLOW, header_s=0.2), is_logged_in=False) as served:
         port = served.gateway.ports["node1"].number
         idle_reader, idle = await asyncio.open_connection("127.0.0.1", port)
         idle.write(before or ASK.replace(b"close", b"keep-alive"))
         await idle_reader.readuntil(b"\r\n\r\n")
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
-        begun = b"GET /healthz HTTP/1.1\r\nHost: loc"
+        partial_request = b"GET /healthz HTTP/1.1\r\nHost: loc"
         if is_pipelined:
-            writer.write(before + begun)
+            writer.write(before + partial_request)
         else:
             writer.write(before)
             if before:
                 await reader.readuntil(b"\r\n\r\n")
-            writer.write(begun)
+            writer.write(partial_request)
         # aiohttp alone would wait for 75 s.
         assert b"HTTP/1.1 408 " in await asyncio.wait_for(reader.read(), 30)
         writer.close()
@@ -115,7 +113,7 @@ async def test_compressed_request_is_answered_with_415(
     assert not [record for record in caplog.records if record.exc_info]
 
 
-async def test_disconnect_before_the_handler_starts_is_not_logged_as_an_error(
+async def test_disconnect_before_handler_logs_no_error(
     served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     receive = HttpConnection.data_received
@@ -169,8 +167,8 @@ async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: p
         await served.log_in("viewer", "viewer123")
         assert await status_of(**served.headers) == 403
         served.headers = admin
-    refused = served.gateway.metrics.refused
-    assert dict(refused) == {"token": 2, "host": 1, "origin": 1, "role": 1}
+    rejections = served.gateway.metrics.refused
+    assert dict(rejections) == {"token": 2, "host": 1, "origin": 1, "role": 1}
     for part in (
         "no valid token",
         "the Host header of a request is not allowed",
@@ -181,7 +179,7 @@ async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: p
 
 
 @pytest.mark.parametrize(
-    ("chain", "counted"),
+    ("chain", "client_address"),
     [
         ("192.0.2.1", "192.0.2.1"),
         ("203.0.113.5, 192.0.2.1", "192.0.2.1"),
@@ -194,12 +192,12 @@ async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: p
         ("", "127.0.0.1"),
     ],
 )
-async def test_client_address_behind_a_proxy_is_the_last_forwarded_one(
-    caplog: pytest.LogCaptureFixture, chain: str, counted: str
+async def test_proxy_uses_last_forwarded_address(
+    caplog: pytest.LogCaptureFixture, chain: str, client_address: str
 ) -> None:
     async with serving(limits=replace(SLOW, upgrades_burst=1, upgrades_per_s=SELDOM_PER_S), is_proxied=True) as served:
         assert [(await upgrade(served, chain))[0] for _ in range(2)] == [101, 429]
-    assert logged(caplog, f"admin at {counted}: too many new sockets") == 1
+    assert logged(caplog, f"admin at {client_address}: too many new sockets") == 1
 
 
 @pytest.mark.parametrize("is_proxied", [True, False])
@@ -254,8 +252,8 @@ async def test_proxy_headers_are_rejected_without_behind_proxy(
 def test_forwarded_address_is_ignored_without_a_proxy() -> None:
     transport = Mock()
     transport.get_extra_info = {"peername": ("198.51.100.7", 4711)}.get
-    claimed = {"Host": "localhost", "X-Forwarded-For": "192.0.2.1"}
-    request = make_mocked_request("GET", "/", headers=claimed, transport=transport)
+    headers = {"Host": "localhost", "X-Forwarded-For": "192.0.2.1"}
+    request = make_mocked_request("GET", "/", headers=headers, transport=transport)
     sites = AccessPolicy(AccessRules(), Mock(), RejectionLog(Metrics(), lambda: 0.0))
     assert sites.address(request) == "198.51.100.7"
     assert sites.reject_proxy(request) is not None

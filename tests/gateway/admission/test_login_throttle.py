@@ -1,4 +1,4 @@
-"""Wrong passwords from many addresses, and a user at a new one."""
+"""Login throttling when a user logs in from a new address during a distributed dictionary attack."""
 
 from collections.abc import Iterator
 from contextlib import closing
@@ -57,14 +57,14 @@ def attacked(tmp_path: Path) -> Iterator[Attacked]:
         yield Attacked(accounts)
 
 
-async def test_dictionary_attack_does_not_keep_the_user_out_at_a_new_address(attacked: Attacked) -> None:
+async def test_user_at_new_address_logs_in_during_attack(attacked: Attacked) -> None:
     await attacked.attack(addresses=80, minutes=30)
     assert await attacked.logs_in("192.0.2.7")
     assert attacked.guesses <= 100 + 30
 
 
 @pytest.mark.parametrize("address", ["192.0.2.7", "2001:db8::7"])
-async def test_administrator_admits_a_user_although_the_reserve_is_used_up(attacked: Attacked, address: str) -> None:
+async def test_admin_admits_user_when_reserve_is_exhausted(attacked: Attacked, address: str) -> None:
     await attacked.attack(addresses=300, minutes=3)
     assert attacked.guesses <= 100 + 3
     assert not await attacked.logs_in(address)

@@ -1,4 +1,4 @@
-"""The fixed token of Prometheus."""
+"""The static token that Prometheus uses to scrape metrics."""
 
 from pathlib import Path
 
@@ -24,7 +24,7 @@ async def status(service: Running, token: str, path: str = "/metrics") -> int:
         return response.status
 
 
-async def test_token_opens_only_the_metrics_and_is_replaced_by_a_reload(tmp_path: Path) -> None:
+async def test_token_is_metrics_only_and_reloadable(tmp_path: Path) -> None:
     file = tmp_path / "token"
     async with running() as item:
         item.result.append(Config(access=AccessSettings(metrics_token_file=write(file, TOKEN))))
@@ -42,7 +42,7 @@ async def test_token_opens_only_the_metrics_and_is_replaced_by_a_reload(tmp_path
         assert [await status(item, token) for token in ("", NEXT_TOKEN)] == [401, 200]
 
 
-def test_token_can_be_a_credential_of_systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_token_from_systemd_credential(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
     assert read_metrics_token("") == ""
     write(tmp_path / "metrics-token", TOKEN, 0o400)
@@ -54,9 +54,9 @@ def test_token_can_be_a_credential_of_systemd(tmp_path: Path, monkeypatch: pytes
     [("SECRET", 0o600, "openssl rand"), pytest.param(f"SECRET{TOKEN}", 0o644, "chmod o=", marks=posix_files)],
 )
 def test_short_or_public_token_is_refused(tmp_path: Path, text: str, mode: int, advice: str) -> None:
-    with pytest.raises(MetricsTokenError, match=advice) as raised:
+    with pytest.raises(MetricsTokenError, match=advice) as exc_info:
         read_metrics_token(write(tmp_path / "token", text, mode))
-    assert "SECRET" not in str(raised.value)
+    assert "SECRET" not in str(exc_info.value)
 
 
 @pytest.mark.parametrize(("name", "reason"), [("missing", NO_SUCH_FILE), (".", "not a regular file")])

@@ -19,18 +19,18 @@ starts = st.sampled_from([0.0, 12_345.678, 1_800_000_000.0])
 def test_rate_limit_holds_in_every_interval(rate: Rate, pauses: list[float], start_s: float) -> None:
     buckets: RateLimiter[str] = RateLimiter(rate, 10)
     now_s = start_s
-    passed: list[float] = []
+    pass_times: list[float] = []
     for pause_s in pauses:
         now_s += pause_s
         if not buckets.acquire("a", now_s):
-            passed.append(now_s)
-    for first, since_s in enumerate(passed):
-        for last in range(first, len(passed)):
-            assert last - first + 1 <= rate.burst + rate.per_s * (passed[last] - since_s) + BLUR
+            pass_times.append(now_s)
+    for first, since_s in enumerate(pass_times):
+        for last in range(first, len(pass_times)):
+            assert last - first + 1 <= rate.burst + rate.per_s * (pass_times[last] - since_s) + BLUR
 
 
 @given(rates, starts)
-def test_burst_passes_immediately_and_the_next_request_after_the_wait(rate: Rate, start_s: float) -> None:
+def test_burst_passes_then_next_request_waits(rate: Rate, start_s: float) -> None:
     buckets: RateLimiter[str] = RateLimiter(rate, 10)
     assert [buckets.acquire("a", start_s) for _ in range(int(rate.burst))] == [0.0] * int(rate.burst)
     wait_s = buckets.acquire("a", start_s)
@@ -99,16 +99,14 @@ def test_least_recently_used_key_is_forgotten_first() -> None:
 
 
 @given(st.integers(0, 10), st.floats(0.1, 10), st.floats(10, 1000), st.integers(1, 200))
-def test_backoff_doubles_after_the_free_failures_up_to_its_maximum(
-    free: int, first_s: float, longest_s: float, failures: int
-) -> None:
+def test_backoff_doubles_up_to_maximum(free: int, first_s: float, longest_s: float, failures: int) -> None:
     waits: FailureBackoff[str] = FailureBackoff(BackoffPolicy(free, first_s, longest_s), 10)
     now_s = 0.0
     for number in range(1, failures + 1):
         waits.add_failure("a", now_s)
         wait_s = waits.wait_s("a", now_s)
-        doubled = 0.0 if number <= free else first_s * 2 ** (number - free - 1)
-        assert wait_s == pytest.approx(min(doubled, longest_s))
+        backoff_s = 0.0 if number <= free else first_s * 2 ** (number - free - 1)
+        assert wait_s == pytest.approx(min(backoff_s, longest_s))
         assert waits.wait_s("b", now_s) == 0.0
         now_s += wait_s
         assert waits.wait_s("a", now_s) == pytest.approx(0.0, abs=1e-6)

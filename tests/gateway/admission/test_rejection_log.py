@@ -34,7 +34,7 @@ def test_rejections_are_counted_and_logged_once_per_second(caplog: pytest.LogCap
     assert len(caplog.messages) == 12
 
 
-async def test_refused_logins_and_tokens_are_warnings_without_what_was_sent(
+async def test_auth_warnings_omit_credentials(
     served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(rejection_log, "_LOG_INTERVAL_S", 3600)
@@ -47,7 +47,7 @@ async def test_refused_logins_and_tokens_are_warnings_without_what_was_sent(
     ]
 
 
-def test_flooding_client_gets_one_error_per_second_until_disconnected() -> None:
+def test_flooding_client_gets_one_error_per_second() -> None:
     clock = SecondsClock(100.0)
     limits = Limits(messages_per_s=1.0, messages_burst=10)
     conduct = MessageLimits(limits, RejectionLog(Metrics(), clock), "admin", clock)

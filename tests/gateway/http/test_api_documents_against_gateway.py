@@ -1,4 +1,4 @@
-"""Both documents against a running gateway: its routes, its answers, and every message that it sends."""
+"""Validate a running gateway's routes, responses and messages against the OpenAPI and AsyncAPI documents."""
 
 import asyncio
 import copy

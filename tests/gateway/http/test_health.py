@@ -38,7 +38,7 @@ async def test_metrics_need_an_allowed_host(served: Served) -> None:
     assert (await served.ask("GET", "/metrics", headers={"Host": "evil.example"}))[0] == 403
 
 
-async def test_metrics_need_a_token_unless_the_request_comes_from_this_machine() -> None:
+async def test_remote_metrics_request_needs_token() -> None:
     async with serving(is_proxied=True) as served:
         # A proxy can run on this machine, so no client behind it counts as local.
         for headers in ({}, {"X-Forwarded-For": "127.0.0.1"}, {"X-Forwarded-For": "192.0.2.1"}):
@@ -100,17 +100,19 @@ async def test_draining_gateway_is_not_ready_and_rejects_clients() -> None:
             assert answer.status == 503
             assert answer.headers["Retry-After"] == "5"
             assert answer.headers["Connection"] == "close"
-        with pytest.raises(aiohttp.WSServerHandshakeError) as refused:
+        with pytest.raises(aiohttp.WSServerHandshakeError) as exc_info:
             await served.open()
-        assert refused.value.status == 503
+        assert exc_info.value.status == 503
 
 
 async def test_events_are_counted(served: Served) -> None:
     async with await served.open() as socket, await served.open("node2") as other:
         await socket.receive_json(timeout=60)
         await other.receive_json(timeout=60)
-        async with served.http.post(f"{served.url}/api/auth/login", json={"username": "admin", "password": "no"}) as it:
-            assert it.status == 401
+        async with served.http.post(
+            f"{served.url}/api/auth/login", json={"username": "admin", "password": "no"}
+        ) as response:
+            assert response.status == 401
         result = await figures(served)
         assert result["helios_gateway_sockets", "node1"] == 1
         assert result["helios_gateway_sockets", "node2"] == 1
@@ -181,6 +183,6 @@ async def test_metrics_have_no_user_names_or_secrets(served: Served) -> None:
 def test_prometheus_client_is_imported_only_for_metrics() -> None:
     program = "import json, sys, helios_desktop.service.service, helios_gateway.gateway"
     program += "; print(json.dumps(sorted(sys.modules)))"
-    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, timeout=180)
-    assert "helios_gateway.gateway" in json.loads(done.stdout)
-    assert "prometheus_client" not in json.loads(done.stdout)
+    process = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, timeout=180)
+    assert "helios_gateway.gateway" in json.loads(process.stdout)
+    assert "prometheus_client" not in json.loads(process.stdout)

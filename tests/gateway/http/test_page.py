@@ -57,15 +57,15 @@ class NamedByAnAttacker(WatchedSimulation):
     def overview(self) -> dict[str, Any]:
         """Return the overview with these names."""
         text = json.dumps(super().overview())
-        changed: dict[str, Any] = json.loads(text.replace("node1", json.dumps(HOSTILE)[1:-1]))
-        return changed | {"headline": HOSTILE, "cluster": HOSTILE, "environment": HOSTILE}
+        payload: dict[str, Any] = json.loads(text.replace("node1", json.dumps(HOSTILE)[1:-1]))
+        return payload | {"headline": HOSTILE, "cluster": HOSTILE, "environment": HOSTILE}
 
 
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest) -> WatchedSimulation:
     kind = getattr(request, "param", WatchedSimulation)
-    made: WatchedSimulation = kind(Simulation(seed=7, is_stable=True), now_ns=time.time_ns)
-    return made
+    simulation: WatchedSimulation = kind(Simulation(seed=7, is_stable=True), now_ns=time.time_ns)
+    return simulation
 
 
 @pytest.fixture
@@ -112,7 +112,7 @@ async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Pag
     await page.until("!document.querySelector('#incidents .open') && !document.querySelector('#members .lost')")
 
 
-async def test_page_shows_what_the_gateway_does_not_do(
+async def test_page_shows_gateway_problems(
     cluster: WatchedSimulation, page: Page, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     overview = cluster.overview
@@ -132,7 +132,7 @@ async def test_unchanged_advice_is_not_sent_again(cluster: WatchedSimulation, pa
     await page.until("window.last && !last.advice && !!document.querySelector('#incidents .step')")
 
 
-async def test_durations_are_those_of_the_gateway(cluster: WatchedSimulation, page: Page) -> None:
+async def test_durations_match_gateway(cluster: WatchedSimulation, page: Page) -> None:
     await log_in(page)
     await page.until("document.getElementById('headline').textContent === 'Healthy'")
     await cluster.apply(Stop("node3"))
@@ -152,7 +152,7 @@ async def test_login_survives_a_reload_and_ends_with_sign_out(page: Page) -> Non
     assert not await page.run("sessionStorage.getItem('helios-refresh-token')")
 
 
-async def test_page_never_shows_one_cluster_under_the_name_of_another(page: Page) -> None:
+async def test_page_never_mixes_up_clusters(page: Page) -> None:
     await log_in(page)
     await page.until("document.querySelectorAll('#members li').length === 3")
     await page.run("window.WebSocket = class { close() {} }; location.hash = 'billing'")
@@ -202,11 +202,11 @@ async def test_silent_gateway_is_unknown_until_it_responds_again(page: Page, rou
     await page.run("window.requests = 0; { const real = fetch; fetch = (...all) => (requests++, real(...all)); }")
     await page.run(LET_A_MINUTE_PASS)
     await page.until("requests >= 2")
-    shown = await page.run("[connection, headline, since, detail, members].map((one) => one.textContent)")
-    assert shown[:2] == ["Reconnecting…", "Unknown"]
-    assert shown[2] == ""
-    assert shown[3].startswith("No data from the server since ")
-    assert "Leader" not in shown[4]
+    texts = await page.run("[connection, headline, since, detail, members].map((one) => one.textContent)")
+    assert texts[:2] == ["Reconnecting…", "Unknown"]
+    assert texts[2] == ""
+    assert texts[3].startswith("No data from the server since ")
+    assert "Leader" not in texts[4]
     assert await page.run("[document.title, cluster.className]") == ["Unknown – orders", "unknown"]
     await page.run("AbortSignal.timeout = timeout")
     route.is_open.set()
@@ -264,15 +264,13 @@ async def test_rejected_token_is_renewed_at_a_reconnect(page: Page) -> None:
     await page.until(f"sessionStorage.getItem('helios-refresh-token') !== '{before}' && {IS_LIVE}")
 
 
-async def test_demo_is_watched_before_a_page_is_open(
-    cluster: WatchedSimulation, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    seen = asyncio.Queue[dict[str, Any]]()
+async def test_demo_is_monitored_before_page_opens(cluster: WatchedSimulation, monkeypatch: pytest.MonkeyPatch) -> None:
+    overviews = asyncio.Queue[dict[str, Any]]()
     overview = cluster.overview
-    monkeypatch.setattr(cluster, "overview", lambda: seen.put_nowait(overview()))
+    monkeypatch.setattr(cluster, "overview", lambda: overviews.put_nowait(overview()))
     async with in_background(cluster.run(), "cluster"):
-        await seen.get()
+        await overviews.get()
         await cluster.apply(Stop("node3"))
-        while not (incidents := (await seen.get())["incidents"]):
+        while not (incidents := (await overviews.get())["incidents"]):
             pass
     assert "node3" in incidents[0]["text"]

@@ -1,4 +1,4 @@
-"""Requests for parts of a recording take turns, and none can block the others."""
+"""Requests for recording parts are queued fairly and cannot block each other."""
 
 import asyncio
 import time
@@ -100,18 +100,18 @@ async def test_client_that_never_reads_is_disconnected(fetcher: Fetcher, monkeyp
         await until(lambda: not fetcher.files[0].exists())
 
 
-async def test_users_and_logins_take_turns() -> None:
+async def test_queue_is_fair_across_users_and_logins() -> None:
     queue = RecordingQueue()
-    served = list[str]()
+    order = list[str]()
 
     async def request(name: str) -> None:
         async with queue.turn(name[0], name, "orders"):
-            served.append(name)
+            order.append(name)
             for _step in range(10):
                 await asyncio.sleep(0)
 
     await asyncio.gather(*map(request, ["a1", "a1", "a1", "a2", "a3", "b1"]))
-    assert served == ["a1", "b1", "a2", "a3", "a1", "a1"]
+    assert order == ["a1", "b1", "a2", "a3", "a1", "a1"]
 
 
 async def test_wait_is_limited(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -132,7 +132,7 @@ async def test_cluster_that_hangs_has_few_threads_and_blocks_no_other(monkeypatc
             await queue.turn("ada", "1", "orders").__aenter__()
 
 
-def test_user_with_many_logins_leaves_room_for_others() -> None:
+def test_user_with_many_logins_cannot_starve_others() -> None:
     queue = RecordingQueue()
     with ExitStack() as stack:
         for number in range(recording_queue.MAX_PER_USER):

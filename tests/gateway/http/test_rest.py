@@ -1,4 +1,4 @@
-"""Login, refresh, the `/admin` reads, faults, other sites, other hosts, and requests that never end."""
+"""REST API: login, refresh, `/admin` reads, fault injection, origin and host checks, and request timeouts."""
 
 import asyncio
 import json
@@ -22,15 +22,15 @@ async def ask(served: Served, method: str, path: str, **options: Any) -> tuple[i
 
 
 @pytest.mark.parametrize("path", ["/api/auth/login", "/api/v1/auth/login"])
-async def test_login_response_is_that_of_the_go_gateway_but_json(served: Served, captures: Path, path: str) -> None:
+async def test_login_response_matches_go_gateway_as_json(served: Served, captures: Path, path: str) -> None:
     result = json.loads((captures / "rest_auth.json").read_text("utf-8"))
-    asked: dict[str, tuple[str, dict[str, Any]]] = {
+    requests: dict[str, tuple[str, dict[str, Any]]] = {
         "login bad password": ("POST", {"json": {"username": "admin", "password": "x"}}),
         "login no user": ("POST", {"json": {"username": "nobody", "password": "x"}}),
         "login invalid json": ("POST", {"data": b"{"}),
         "login GET": ("GET", {}),
     }
-    for case, (method, options) in asked.items():
+    for case, (method, options) in requests.items():
         status, body, headers = await ask(served, method, path, **options)
         assert (status, json.loads(body)) == (result[case]["status"], {"error": result[case]["body"].strip()}), case
         assert headers["Content-Type"].startswith("application/json")
@@ -42,7 +42,7 @@ async def test_login_response_is_that_of_the_go_gateway_but_json(served: Served,
     assert answer["expires_in"] == 900
 
 
-async def test_refresh_response_is_that_of_a_login_and_works_once(served: Served) -> None:
+async def test_refresh_responds_like_login_and_works_once(served: Served) -> None:
     body = {"refresh_token": served.refresh_token}
     status, text, _ = await ask(served, "POST", "/api/auth/refresh", json=body)
     assert status == 200
@@ -71,8 +71,8 @@ async def test_admin_responses_have_the_format_of_the_go_gateway(captures: Path)
             assert status == 200, path
             assert headers["Content-Type"].startswith("application/json")
             assert body.endswith("\n")
-            captured = next(answer for url, answer in result.items() if url.partition("?")[0] == path)
-            assert shape(json.loads(body)) <= shape(captured["body"]), path
+            capture = next(answer for url, answer in result.items() if url.partition("?")[0] == path)
+            assert shape(json.loads(body)) <= shape(capture["body"]), path
 
 
 async def test_admin_responses_reflect_events() -> None:
@@ -123,7 +123,7 @@ async def test_not_found_is_plain_text(served: Served, path: str, status: int, b
     assert headers["Content-Type"] == PLAIN
 
 
-async def test_admin_requests_check_header_token_permission_node_and_method(served: Served) -> None:
+async def test_admin_request_validation(served: Served) -> None:
     path = "/admin/cluster/status"
     token = served.headers["Authorization"].removeprefix("Bearer ")
     assert (await ask(served, "GET", f"{path}?token={token}"))[:2] == (401, "Missing authorization\n")

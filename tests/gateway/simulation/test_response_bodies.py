@@ -1,4 +1,4 @@
-"""The bodies of latency and uptime, built from the records of a simulated node."""
+"""Latency and uptime response bodies, built from a simulated node's records."""
 
 import pytest
 from hypothesis import given
@@ -93,9 +93,9 @@ def test_combined_percentiles_cover_all_round_trips(peers: list[list[float]]) ->
 
 
 def test_latency_without_replies_is_zero_but_has_errors() -> None:
-    unanswered = RpcTimings()
-    unanswered.error_count = 1
-    latency = response_bodies.combined([unanswered.to_record()])
+    timings = RpcTimings()
+    timings.error_count = 1
+    latency = response_bodies.combined([timings.to_record()])
     assert latency.count == 0
     assert latency.p99_ms == 0.0
     assert latency.error_count == 1

@@ -37,26 +37,26 @@ def test_time_is_converted_across_a_pause_and_a_step() -> None:
     assert clock.wall_ns(41.0) == 171 * S
 
 
-def test_recent_conversions_stay_the_same_after_thousands_of_speed_changes() -> None:
+def test_recent_conversions_survive_many_speed_changes() -> None:
     clock = SimulationClock(0.0, 0)
     for second in range(1, 5000):
         clock.add_point(float(second), second * S * 2)
     assert clock.wall_ns(4900.5) == 9801 * S
 
 
-def test_conversion_stays_monotonic_after_old_points_are_dropped() -> None:
+def test_conversion_is_monotonic_after_pruning() -> None:
     clock = SimulationClock(0.0, 100 * S)
     for second in range(1, 5000):
         clock.add_point(float(second), (100 + second * 2) * S)
     clock.add_point(5000.0, 10_101 * S)
-    converted = [clock.wall_ns(second / 2) for second in range(10_001)]
-    assert converted == sorted(converted)
-    assert converted[0] == 100 * S
-    assert converted[-1] == 10_101 * S
+    wall_times = [clock.wall_ns(second / 2) for second in range(10_001)]
+    assert wall_times == sorted(wall_times)
+    assert wall_times[0] == 100 * S
+    assert wall_times[-1] == 10_101 * S
 
 
 @pytest.mark.slow
-async def test_events_of_a_long_step_have_the_time_at_which_it_was_computed() -> None:
+async def test_long_step_events_use_computation_time() -> None:
     now_ns = 1_800_000_000 * S
     cluster = SimulatedCluster(Simulation(seed=1), now_ns=lambda: now_ns)
     start_s = now_ns // S

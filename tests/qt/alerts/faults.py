@@ -1,4 +1,4 @@
-"""Lets a fake cluster lose its leader, and recover."""
+"""Make a fake cluster lose its leader and recover."""
 
 from tests.support.fakes import FakeCluster
 

@@ -53,9 +53,9 @@ class AlertsDriver:
 
     def open(self, fake: FakeCluster) -> OpenCluster:
         """Open one that somebody else watches."""
-        opened = open_cluster(fake.monitor)
-        add_to_fleet(self.fleet, opened)
-        return opened
+        cluster = open_cluster(fake.monitor)
+        add_to_fleet(self.fleet, cluster)
+        return cluster
 
     @property
     def kinds(self) -> list[tuple[str, bool]]:
@@ -65,13 +65,13 @@ class AlertsDriver:
 
 @pytest.fixture
 def driver(qapp: QApplication, tmp_path: Path) -> Iterator[AlertsDriver]:
-    made = AlertsDriver(tmp_path)
-    yield made
-    made.alerting.stop()
+    alerts_driver = AlertsDriver(tmp_path)
+    yield alerts_driver
+    alerts_driver.alerting.stop()
 
 
 @pytest.mark.slow
-def test_cluster_in_the_background_raises_an_alert_with_its_event(driver: AlertsDriver, live: FakeCluster) -> None:
+def test_background_cluster_raises_alert_with_event(driver: AlertsDriver, live: FakeCluster) -> None:
     other = FakeCluster(name="Staging")
     other.go_live()
     driver.open(live)
@@ -89,49 +89,49 @@ def test_cluster_in_the_background_raises_an_alert_with_its_event(driver: Alerts
 
 @pytest.mark.slow
 def test_alert_is_open_until_it_is_resolved_and_seen(driver: AlertsDriver, live: FakeCluster) -> None:
-    opened = driver.open(live)
+    cluster = driver.open(live)
     lose_leader(live)
     wait(5, live)
     assert [(alert.is_new, alert.is_open) for alert in driver.alerting.all] == [(True, True)]
-    driver.alerting.mark_seen(opened)
+    driver.alerting.mark_seen(cluster)
     assert [(alert.is_new, alert.is_open) for alert in driver.alerting.all] == [(False, True)]
     recover(live)
     assert [alert.is_open for alert in driver.alerting.all] == [False]
 
 
 @pytest.mark.parametrize(("last_active_s", "duration"), [(99, "1\xa0min 40\xa0s"), (11, "up to 1\xa0min 40\xa0s")])
-def test_duration_of_a_resolved_alert_is_a_bound_if_its_end_was_missed(last_active_s: int, duration: str) -> None:
+def test_duration_is_a_bound_if_end_was_missed(last_active_s: int, duration: str) -> None:
     alert = Alert(1, "observer_lost", "", "No status.", Severity.WARNING, 0, last_active_s * NS, 100 * NS, 1)
     assert notification_title(alert, "prod") == f"Resolved: prod: Connection lost ({duration})"
 
 
 def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(driver: AlertsDriver, live: FakeCluster) -> None:
-    opened = driver.open(live)
+    cluster = driver.open(live)
     lose_leader(live)
     wait(5, live)
-    reopened = FakeCluster(start_s=live.now_s + 1)
-    opened.monitor = reopened.monitor
-    add_to_fleet(driver.fleet, opened)
-    wait(3, reopened)
+    new_fake = FakeCluster(start_s=live.now_s + 1)
+    cluster.monitor = new_fake.monitor
+    add_to_fleet(driver.fleet, cluster)
+    wait(3, new_fake)
     assert driver.kinds == [("incident", False)]
-    reopened.go_live()
+    new_fake.go_live()
     for _ in range(UNSEEN_END_CHECKS):
         for node in ("node1", "node2", "node3"):
-            reopened.status(node)
-        wait(1, reopened, live)
+            new_fake.status(node)
+        wait(1, new_fake, live)
     assert driver.kinds == [("incident", False), ("incident", True)]
-    closed: list[OpenCluster] = []
-    driver.alerting.closed.connect(closed.append)
-    asyncio.run(driver.fleet.close(opened))
-    assert closed == [opened]
+    closed_clusters: list[OpenCluster] = []
+    driver.alerting.closed.connect(closed_clusters.append)
+    asyncio.run(driver.fleet.close(cluster))
+    assert closed_clusters == [cluster]
     assert driver.alerting.all == ()
 
 
-def test_cluster_that_is_saved_while_open_follows_its_own_settings(driver: AlertsDriver, live: FakeCluster) -> None:
-    opened = driver.open(live)
-    opened.config = replace(opened.config, saved_id="orders")
-    live.monitor.rename(opened.config)
-    add_to_fleet(driver.fleet, opened)
+def test_newly_saved_cluster_uses_its_own_settings(driver: AlertsDriver, live: FakeCluster) -> None:
+    cluster = driver.open(live)
+    cluster.config = replace(cluster.config, saved_id="orders")
+    live.monitor.rename(cluster.config)
+    add_to_fleet(driver.fleet, cluster)
 
     driver.want(AlertSettings(clusters={"orders": frozenset()}))
     lose_leader(live)
@@ -202,20 +202,20 @@ class FakeDesktop:
 
 @pytest.fixture
 async def desktop(driver: AlertsDriver) -> AsyncIterator[FakeDesktop]:
-    made = FakeDesktop(driver)
-    made.notifying.begin(made.screen)
-    yield made
-    await made.tasks.close()
-    await made.notifying.close()
-    assert made.failures == []
+    fake_desktop = FakeDesktop(driver)
+    fake_desktop.notifying.begin(fake_desktop.screen)
+    yield fake_desktop
+    await fake_desktop.tasks.close()
+    await fake_desktop.notifying.close()
+    assert fake_desktop.failures == []
 
 
 @pytest.mark.slow
-async def test_resolved_notification_replaces_that_of_the_lost_leader(
+async def test_resolution_replaces_leader_lost_notification(
     driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:
     driver.want(AlertSettings(sound=True))
-    opened = driver.open(live)
+    cluster = driver.open(live)
     lose_leader(live)
     wait(5, live)
     await until(lambda: len(desktop.screen.shown) == 1)
@@ -226,9 +226,9 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
         "normal",
         "dialog-warning",
     )
-    notified = desktop.notifying.find(key)
-    assert notified is not None
-    assert notified.opened is opened
+    notification = desktop.notifying.find(key)
+    assert notification is not None
+    assert notification.opened is cluster
     recover(live)
     await until(lambda: len(desktop.screen.shown) == 2)
     assert desktop.screen.shown[1] == (
@@ -242,7 +242,7 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
 
 
 @pytest.mark.slow
-async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown(
+async def test_tray_fallback_does_not_count_as_shown(
     driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:
     desktop.screen.problem = "No service."
@@ -283,10 +283,10 @@ async def test_missing_service_is_detected_before_the_first_alert(driver: Alerts
 async def test_closing_a_cluster_withdraws_its_notifications(
     driver: AlertsDriver, desktop: FakeDesktop, live: FakeCluster
 ) -> None:
-    opened = driver.open(live)
+    cluster = driver.open(live)
     lose_leader(live)
     wait(5, live)
     await until(lambda: bool(desktop.screen.shown))
-    await driver.fleet.close(opened)
+    await driver.fleet.close(cluster)
     await until(lambda: bool(desktop.screen.gone))
     assert desktop.screen.gone == [desktop.screen.shown[0][0]]

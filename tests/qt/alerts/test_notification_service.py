@@ -40,18 +40,16 @@ def test_body_is_escaped_only_if_the_service_supports_markup() -> None:
     assert marked_up[5] == ["default", "Open"]
     assert marked_up[6]["urgency"] == Variant("y", 2)
     assert marked_up[6]["sound-name"] == Variant("s", "dialog-error")
-    plain = notify_message("helios-desktop", ICON, Notice("a", "<b>"), 0, has_markup=False).body
-    assert plain[4] == "<b>"
-    assert plain[6]["suppress-sound"] == Variant("b", True)
+    plain_body = notify_message("helios-desktop", ICON, Notice("a", "<b>"), 0, has_markup=False).body
+    assert plain_body[4] == "<b>"
+    assert plain_body[6]["suppress-sound"] == Variant("b", True)
 
 
 @needs_bus
-async def test_notification_replaces_the_previous_one_and_a_click_reports_its_key(
-    bus: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_notification_replacement_and_click(bus: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_ACTIVATION_TOKEN", "")  # so that it is restored
-    opened: list[Any] = []
-    service = NotificationService("helios-desktop", ICON, opened.append)
+    clicks: list[Any] = []
+    service = NotificationService("helios-desktop", ICON, clicks.append)
     async with notification_daemon(bus, "actions", "body-markup") as daemon:
         await asyncio.gather(service.show("leader", LOST), service.show("leader", Notice("over", "")))
         await service.show("other", Notice("other", ""))
@@ -64,8 +62,8 @@ async def test_notification_replaces_the_previous_one_and_a_click_reports_its_ke
         await daemon.emit_signal("ActionInvoked", "us", 99, "default")
         await daemon.emit_signal("ActivationToken", "us", 1, "gnome-token")
         await daemon.emit_signal("ActionInvoked", "us", 1, "default")
-        await until(lambda: bool(opened))
-        assert opened == ["leader"]
+        await until(lambda: bool(clicks))
+        assert clicks == ["leader"]
         assert os.environ["XDG_ACTIVATION_TOKEN"] == "gnome-token"
         await service.show_count(3)
         await service.withdraw("other")
@@ -76,7 +74,7 @@ async def test_notification_replaces_the_previous_one_and_a_click_reports_its_ke
 
 
 @needs_bus
-async def test_missing_notification_service_is_shown_and_a_later_one_is_found(bus: str) -> None:
+async def test_missing_service_is_reported_then_discovered(bus: str) -> None:
     service = NotificationService("helios-desktop", ICON, lambda key: None)
     with pytest.raises(NoServiceError, match="unavailable: The name org"):
         await service.connect()
@@ -88,9 +86,7 @@ async def test_missing_notification_service_is_shown_and_a_later_one_is_found(bu
 
 @needs_bus
 @pytest.mark.parametrize("fault", ["error", "empty reply", "wrong type", "silence"])
-async def test_each_fault_of_the_service_is_reported_and_the_next_notification_is_shown(
-    bus: str, monkeypatch: pytest.MonkeyPatch, fault: str
-) -> None:
+async def test_service_errors_are_reported_and_recovered(bus: str, monkeypatch: pytest.MonkeyPatch, fault: str) -> None:
     service = NotificationService("helios-desktop", ICON, lambda key: None)
     async with notification_daemon(bus) as daemon:
         await service.connect()

@@ -15,13 +15,13 @@ from tests.support.qt import user
 
 @pytest.fixture
 def tray(qapp: QApplication, live: FakeCluster) -> Iterator[Tray]:
-    opened = open_cluster(live.monitor)
-    made = Tray(lambda: (opened,), lambda: 2)
-    yield made
-    made.set_enabled(False)
+    cluster = open_cluster(live.monitor)
+    tray_icon = Tray(lambda: (cluster,), lambda: 2)
+    yield tray_icon
+    tray_icon.set_enabled(False)
 
 
-def test_name_is_no_markup_in_the_tray(live: FakeCluster) -> None:
+def test_name_is_not_parsed_as_markup(live: FakeCluster) -> None:
     assert "<" not in _line(OpenCluster(live.monitor.config), Health.DEGRADED, "<b>x is unreachable")
 
 
@@ -42,9 +42,9 @@ def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: 
 
 
 def test_tray_menu_offers_each_cluster_and_quit(tray: Tray) -> None:
-    asked: list[object] = []
-    tray.cluster_requested.connect(asked.append)
-    tray.quit_requested.connect(lambda: asked.append("quit"))
+    requests: list[object] = []
+    tray.cluster_requested.connect(requests.append)
+    tray.quit_requested.connect(lambda: requests.append("quit"))
     tray.refresh()
     tray.menu.popup(QPoint())
     actions = [action for action in tray.menu.actions() if not action.isSeparator()]
@@ -55,5 +55,5 @@ def test_tray_menu_offers_each_cluster_and_quit(tray: Tray) -> None:
     ]
     user.choose(tray.menu, "● Demo")
     user.choose_in(tray.menu, "Quit")
-    assert isinstance(asked[0], OpenCluster)
-    assert asked[1:] == ["quit"]
+    assert isinstance(requests[0], OpenCluster)
+    assert requests[1:] == ["quit"]

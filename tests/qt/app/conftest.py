@@ -1,4 +1,4 @@
-"""The real program with its window, on folders of its own."""
+"""Fixtures that run the real application and its window in temporary directories."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -24,9 +24,9 @@ from tests.support.qt.app import Start, open_window, program_in
 @pytest.fixture
 async def program(tmp_path: Path) -> AsyncIterator[ClusterManager]:
     """Give a program on folders of its own, without a keyring."""
-    made = program_in(tmp_path)
-    yield made
-    await made.fleet.end()
+    application = program_in(tmp_path)
+    yield application
+    await application.fleet.end()
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Alerts in the real window: the count in the title, the way to the event, and none in a replay."""
+"""Alerts in the main window: the title count, navigation to the event, and suppression during replay."""
 
 import json
 import shlex
@@ -40,9 +40,9 @@ class WindowDriver(NamedTuple):
 
     def open(self, fake: FakeCluster) -> OpenCluster:
         """Open a cluster that somebody else watches."""
-        opened = open_cluster(fake.monitor)
-        add_to_fleet(self.program.fleet, opened)
-        return opened
+        cluster = open_cluster(fake.monitor)
+        add_to_fleet(self.program.fleet, cluster)
+        return cluster
 
 
 @pytest.fixture
@@ -51,24 +51,22 @@ async def driver(
 ) -> AsyncIterator[WindowDriver]:
     """Return the alerts of a program, on a desktop without notifications."""
     monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", "unix:path=/nowhere")
-    made = WindowDriver(program, host, AlertController(qapp, program, host.window, host.settings))
-    made.telling.begin()
-    yield made
-    await made.telling.close()
+    window_driver = WindowDriver(program, host, AlertController(qapp, program, host.window, host.settings))
+    window_driver.telling.begin()
+    yield window_driver
+    await window_driver.telling.close()
 
 
-async def test_a_click_on_a_notification_brings_a_window_to_the_incident(
-    driver: WindowDriver, live: FakeCluster
-) -> None:
+async def test_notification_click_opens_incident(driver: WindowDriver, live: FakeCluster) -> None:
     window = driver.host.window
     host = driver.host
-    opened = driver.open(live)
+    cluster = driver.open(live)
     other = driver.open(FakeCluster(name="Staging"))
     host.window.view.navigator.show(other)
     lose_leader(live)
     wait(5, live)
     assert window.windowTitle() == "(1) Staging [DEMO] · Helios"
-    driver.telling.tray.message_clicked.emit((opened, "incident", "health"))  # the desktop draws the notification
+    driver.telling.tray.message_clicked.emit((cluster, "incident", "health"))  # the desktop draws the notification
     assert window.view.live is live.monitor
     assert window.view.incident == live.monitor.state.open_incidents[0]
     assert window.panels.side.is_open("why")
@@ -76,12 +74,10 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
-async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incidents(
-    driver: WindowDriver, live: FakeCluster
-) -> None:
+async def test_resolved_incident_is_new_until_viewed(driver: WindowDriver, live: FakeCluster) -> None:
     window = driver.host.window
     panels = driver.host.window.panels
-    opened = driver.open(live)
+    cluster = driver.open(live)
     driver.host.window.view.navigator.show(driver.open(FakeCluster(name="Staging")))
     lose_leader(live)
     wait(5, live)
@@ -90,7 +86,7 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     assert panels.header.alerts_elsewhere == 1
     assert panels.timeline.header.unseen_button.isHidden() is True
     assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", 1 new incident")
-    driver.host.window.view.navigator.show(opened)
+    driver.host.window.view.navigator.show(cluster)
     assert panels.header.alerts_elsewhere == 0
     assert panels.timeline.header.unseen_button.text() == "1 new"
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
@@ -100,7 +96,7 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
-async def test_settings_say_why_this_desktop_shows_no_notifications(driver: WindowDriver) -> None:
+async def test_settings_explain_missing_notifications(driver: WindowDriver) -> None:
     driver.telling.desktop.problem = "No notification service."
     choose_action(driver.host.window.commands["settings.show"])
     labels = driver.host.window.findChildren(QLabel)
@@ -108,16 +104,16 @@ async def test_settings_say_why_this_desktop_shows_no_notifications(driver: Wind
 
 
 @pytest.mark.parametrize("has_tray", [True, False])
-async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
+async def test_unconfirmed_notification_requests_attention(
     driver: WindowDriver, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, has_tray: bool
 ) -> None:
-    alerted: list[object] = []
-    monkeypatch.setattr(QApplication, "alert", alerted.append)
+    attention_requests: list[object] = []
+    monkeypatch.setattr(QApplication, "alert", attention_requests.append)
     monkeypatch.setattr(driver.telling.tray, "show_message", lambda _key, _notice: has_tray)
     driver.open(live)
     lose_leader(live)
     wait(5, live)
-    await until(lambda: alerted == [driver.host.window])
+    await until(lambda: attention_requests == [driver.host.window])
 
 
 async def test_a_replay_has_no_alerts(driver: WindowDriver, tmp_path: Path) -> None:
@@ -154,14 +150,14 @@ async def test_mute_survives_an_edit_and_a_click_ends_it(
     program = driver.program
     notifications: list[object] = []
     driver.telling.alerting.notified.connect(notifications.append)
-    opened = driver.open(live)
-    old_key = opened.key
+    cluster = driver.open(live)
+    old_key = cluster.key
     choose_action(window.commands["alerts.mute.1"])
 
-    opened.config = replace(opened.config, saved_id=saved_id, addresses=(parse_address("http://new:8080"),))
-    add_to_fleet(program.fleet, opened)
+    cluster.config = replace(cluster.config, saved_id=saved_id, addresses=(parse_address("http://new:8080"),))
+    add_to_fleet(program.fleet, cluster)
     stored_mutes = Mutes(program.journals, program.now_ns)
-    assert stored_mutes.until_ns(opened.key) is not None
+    assert stored_mutes.until_ns(cluster.key) is not None
     assert stored_mutes.until_ns(old_key) is None
 
     lose_leader(live)
@@ -180,9 +176,9 @@ async def test_mute_survives_an_edit_and_a_click_ends_it(
 async def test_log_of_sent_alerts_follows_an_edit(driver: WindowDriver, live: FakeCluster, saved_id: str) -> None:
     program = driver.program
     driver.host.settings.put(("alerts", "command"), shlex.join([sys.executable, "-c", ""]))
-    opened = open_cluster(live.monitor)
-    opened.config = ClusterConfig("old", (parse_address("http://old:8080"),), Credentials())
-    add_to_fleet(program.fleet, opened)
+    cluster = open_cluster(live.monitor)
+    cluster.config = ClusterConfig("old", (parse_address("http://old:8080"),), Credentials())
+    add_to_fleet(program.fleet, cluster)
     lose_leader(live)
     wait(5, live)
 
@@ -190,9 +186,9 @@ async def test_log_of_sent_alerts_follows_an_edit(driver: WindowDriver, live: Fa
         return [path for path in program.journals.glob("alerts/*.json") if b"node1 is down" in path.read_bytes()]
 
     await until(logs_with_alert)
-    opened.config = replace(opened.config, saved_id=saved_id, addresses=(parse_address("http://new:8080"),))
-    add_to_fleet(program.fleet, opened)
-    await until(lambda: logs_with_alert() == [notification_log_of(opened.config, program.journals)])
+    cluster.config = replace(cluster.config, saved_id=saved_id, addresses=(parse_address("http://new:8080"),))
+    add_to_fleet(program.fleet, cluster)
+    await until(lambda: logs_with_alert() == [notification_log_of(cluster.config, program.journals)])
 
 
 async def test_new_count_opens_incident(driver: WindowDriver, live: FakeCluster) -> None:

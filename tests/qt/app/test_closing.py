@@ -1,4 +1,4 @@
-"""Ctrl+W and Esc close what is in front, and monitoring never ends unnoticed."""
+"""Ctrl+W and Esc close the frontmost view, and never stop monitoring silently."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -60,7 +60,7 @@ async def go_to(place: str, window: MainWindow, fake: FakeCluster) -> None:
 
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
 @pytest.mark.parametrize("place", ["paused", "past", "past incident", "clusters.all", "clusters.manage"])
-async def test_key_leads_back_to_the_live_cluster(
+async def test_key_returns_to_live_cluster(
     window: MainWindow, host: WindowHost, recorded: FakeCluster, place: str, keys: str
 ) -> None:
     await go_to(place, window, recorded)
@@ -81,7 +81,7 @@ async def test_closing_a_page_keeps_the_pause_behind_it(window: MainWindow, keys
 
 
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
-async def test_key_closes_an_incident_that_lasts_and_not_its_cluster(
+async def test_key_closes_ongoing_incident_not_cluster(
     window: MainWindow, host: WindowHost, recorded: FakeCluster, keys: str
 ) -> None:
     for node in ("node2", "node3"):
@@ -98,7 +98,7 @@ async def test_key_closes_an_incident_that_lasts_and_not_its_cluster(
 
 
 @pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
-async def test_key_closes_the_palette_and_not_what_is_behind_it(window: MainWindow, keys: str) -> None:
+async def test_key_closes_only_palette(window: MainWindow, keys: str) -> None:
     press(window, "Ctrl+P, Ctrl+K")
     (palette,) = window.findChildren(Palette)
     assert palette.isVisible()
@@ -115,9 +115,7 @@ async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWind
     assert len(host.opened) == 2
 
 
-async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
-    window: MainWindow, host: WindowHost, tmp_path: Path
-) -> None:
+async def test_only_ctrl_w_closes_file_and_cluster_stays(window: MainWindow, host: WindowHost, tmp_path: Path) -> None:
     incident = write_example(path := tmp_path / "example.helios")
     await host.open_recording(path)
     window.view.navigator.open_incident(incident)
@@ -131,7 +129,7 @@ async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
     assert len(host.opened) == 2
 
 
-async def test_ctrl_w_closes_one_live_cluster_and_says_so(window: MainWindow, host: WindowHost) -> None:
+async def test_ctrl_w_closes_one_live_cluster_with_notice(window: MainWindow, host: WindowHost) -> None:
     banner = window.panels.banner
     press(window, "Ctrl+W")
     await until(lambda: banner.text == "Demo was closed, and is no longer monitored.")

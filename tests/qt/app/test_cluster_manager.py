@@ -34,15 +34,15 @@ async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None
     async with embedded_gateway(seed=1, speed=5) as steady, AsyncExitStack() as dying:
         mortal = await dying.enter_async_context(embedded_gateway(seed=2, speed=5))
         demo = await program.fleet.open_demo()
-        kept, lost = [await program.fleet.open(config_of(gateway)) for gateway in (steady, mortal)]
-        clusters = (demo, kept, lost)
+        healthy_cluster, lost_cluster = [await program.fleet.open(config_of(gateway)) for gateway in (steady, mortal)]
+        clusters = (demo, healthy_cluster, lost_cluster)
         await until(lambda: all(item.monitor is not None and item.monitor.state.health.leader for item in clusters))
         await dying.aclose()
-        await until(lambda: phases(lost) == {Phase.BACKOFF})
-        assert kept.monitor is not None
-        received = kept.monitor.log.end
-        await until(lambda: kept.monitor is not None and kept.monitor.log.end > received + 5)
-        assert phases(kept) == phases(demo) == {Phase.LIVE}
+        await until(lambda: phases(lost_cluster) == {Phase.BACKOFF})
+        assert healthy_cluster.monitor is not None
+        log_end = healthy_cluster.monitor.log.end
+        await until(lambda: healthy_cluster.monitor is not None and healthy_cluster.monitor.log.end > log_end + 5)
+        assert phases(healthy_cluster) == phases(demo) == {Phase.LIVE}
         await program.fleet.end()
     journals = sorted((tmp_path / "journals").glob("*.journal"))
     assert len(journals) == 3

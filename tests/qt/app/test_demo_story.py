@@ -1,4 +1,4 @@
-"""The demo's first screen tells what happened, without scrolling."""
+"""The demo's first screen shows its faults without scrolling."""
 
 import pytest
 
@@ -28,8 +28,8 @@ async def test_stopped_leader_election_and_spike_are_in_view(
     texts = [line.row.text for line in model.lines if not line.heading][
         : rows.viewport().height() // rows.sizeHintForRow(0)
     ]
-    for words in ("the leader, was down. Back at", "became leader", "Replication was slow"):
-        assert any(words in text for text in texts), texts
+    for phrase in ("the leader, was down. Back at", "became leader", "Replication was slow"):
+        assert any(phrase in text for text in texts), texts
     assert host.window.view.health.headline == "Healthy"
 
 

@@ -1,4 +1,4 @@
-"""A change of the connection reaches the server, the window and the keyring at once, and survives a restart."""
+"""Connection edits apply immediately to the server, the window and the keyring, and survive a restart."""
 
 import dataclasses
 import socket
@@ -512,7 +512,7 @@ async def servers() -> AsyncIterator[list[SpecServer]]:
         yield gateways
 
 
-async def test_user_corrects_a_typo_changes_the_password_and_replaces_each_node(
+async def test_fix_typo_change_password_and_replace_nodes(
     start: Start, servers: list[SpecServer], tmp_path: Path
 ) -> None:
     members = servers[:3]

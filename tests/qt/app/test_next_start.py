@@ -1,4 +1,4 @@
-"""The next start shows the user's cluster, asks for its password there, and keeps its subscriptions."""
+"""After a restart, the app shows the user's cluster, prompts for its password and restores its subscriptions."""
 
 from pathlib import Path
 
@@ -32,7 +32,7 @@ async def sign_in(window: MainWindow, name: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["prod", ""], ids=["saved", "unsaved"])
-async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
+async def test_prompts_for_password_and_keeps_subscriptions(
     start: Start, last: SessionFile, tmp_path: Path, name: str
 ) -> None:
     async with spec_server() as server, spec_server() as other:
@@ -68,9 +68,11 @@ async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
 
 
 async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: SessionFile) -> None:
-    async with spec_server() as one, spec_server() as two:
-        first, second = (server.url.removeprefix("http://") for server in (one, two))
-        clusters = (SavedCluster(id="", name="", addresses=(server.url,), username=USERNAME) for server in (one, two))
+    async with spec_server() as server_a, spec_server() as server_b:
+        first, second = (server.url.removeprefix("http://") for server in (server_a, server_b))
+        clusters = (
+            SavedCluster(id="", name="", addresses=(server.url,), username=USERNAME) for server in (server_a, server_b)
+        )
         last.write(LastSession(tuple(map(LastCluster, clusters))))
         async with start() as window:
             banner = window.panels.banner

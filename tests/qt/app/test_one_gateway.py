@@ -1,4 +1,4 @@
-"""One gateway that follows the guide, in the real window: through restarts and gaps, and where the guide is silent."""
+"""The main window with one protocol-conformant gateway: restarts, gaps and unspecified behaviour."""
 
 import logging
 import time
@@ -28,8 +28,8 @@ LOGIN = Credentials(USERNAME, PASSWORD)
 
 @pytest.fixture
 async def server(host: WindowHost) -> AsyncIterator[SpecServer]:
-    async with spec_server() as started:
-        yield started
+    async with spec_server() as running_server:
+        yield running_server
 
 
 async def connect(
@@ -46,15 +46,13 @@ def says(host: WindowHost, text: str) -> Callable[[], bool]:
 
 @pytest.fixture
 async def monitor(host: WindowHost, server: SpecServer) -> Monitor:
-    connected = await connect(host, server)
+    live_monitor = await connect(host, server)
     await until(says(host, "node1 is leader in term 5"))
-    return connected
+    return live_monitor
 
 
 @pytest.mark.slow
-async def test_not_connected_counts_from_the_end_of_the_connection(
-    host: WindowHost, server: SpecServer, monitor: Monitor
-) -> None:
+async def test_disconnected_time_counts_from_disconnect(host: WindowHost, server: SpecServer, monitor: Monitor) -> None:
     await server.stop()
     await until(lambda: monitor.state.gaps != () and says(host, "Not connected")())
     state = monitor.state
@@ -91,7 +89,7 @@ async def test_card_follows_state_changes_without_statuses(
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("monitor")
-async def test_card_of_a_member_without_an_address_asks_for_it_again(host: WindowHost) -> None:
+async def test_card_asks_again_for_missing_address(host: WindowHost) -> None:
     panels = host.window.panels
     await until(lambda: panels.banner.add.isVisible() and "node2" in panels.nodes.cards)
     click(panels.banner.dismiss)
@@ -171,9 +169,7 @@ async def test_server_that_requires_a_login_opens_the_dialog(host: WindowHost, s
 
 
 @pytest.mark.slow
-async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
-    host: WindowHost, server: SpecServer, monitor: Monitor
-) -> None:
+async def test_frames_with_json_lines_or_multiline_json(host: WindowHost, server: SpecServer, monitor: Monitor) -> None:
     first, second = (message_text("error", {"error": text}) for text in ("first", "second"))
     await server.send(f"{first}\r\n{second}\n")
     await server.send(message_text("error", {"error": "third"}, indent=2))
@@ -183,9 +179,7 @@ async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
 
 
 @pytest.mark.slow
-async def test_what_is_not_understood_is_counted_in_the_top_bar(
-    host: WindowHost, server: SpecServer, monitor: Monitor
-) -> None:
+async def test_top_bar_counts_unrecognized_messages(host: WindowHost, server: SpecServer, monitor: Monitor) -> None:
     await server.send("{")
     await server.push("rebalance", {})
     await server.push("custom_metrics", EXAMPLES["custom_metrics"] | {"odd": {"type": "gauge", "value": "high"}})
@@ -195,7 +189,7 @@ async def test_what_is_not_understood_is_counted_in_the_top_bar(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("saved_id", "keeps_password"), [("prod", True), ("", False)])
-async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
+async def test_different_members_notice_starts_new_history(
     host: WindowHost, server: SpecServer, saved_id: str, keeps_password: bool
 ) -> None:
     monitor = await connect(host, server, saved_id=saved_id)
@@ -223,7 +217,7 @@ async def test_other_members_get_a_notice_from_which_an_empty_history_begins(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_paused", [False, True], ids=["header", "banner"])
-async def test_reconnect_now_opens_the_socket_without_waiting_for_the_backoff(
+async def test_reconnect_now_skips_backoff(
     host: WindowHost, server: SpecServer, monkeypatch: pytest.MonkeyPatch, is_paused: bool
 ) -> None:
     for limit in ("FIRST_BACKOFF_S", "MAX_BACKOFF_S"):

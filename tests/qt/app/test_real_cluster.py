@@ -1,4 +1,4 @@
-"""The real window on the cluster of `make cluster`, compared with what the client that writes has seen."""
+"""Compare the main window with a writing client's view of the `make cluster` example."""
 
 import csv
 import json
@@ -30,14 +30,12 @@ pytestmark = [pytest.mark.real_server, pytest.mark.skipif(IS_WINDOWS, reason="th
 @pytest.fixture
 async def example(tmp_path: Path) -> AsyncIterator[Example]:
     (tmp_path / "data").mkdir()
-    async with running_example(tmp_path / "data") as started:
-        assert started.can_write(), started.output
-        yield started
+    async with running_example(tmp_path / "data") as cluster:
+        assert cluster.can_write(), cluster.output
+        yield cluster
 
 
-async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_majority_die(
-    host: WindowHost, example: Example, tmp_path: Path
-) -> None:
+async def test_window_matches_client_during_node_failures(host: WindowHost, example: Example, tmp_path: Path) -> None:
     window = host.window
     addresses = example.addresses
     await host.connect(ClusterConfig("real", parse_addresses(addresses), Credentials("admin", "admin123")))
@@ -95,7 +93,7 @@ async def test_window_agrees_with_the_client_when_a_follower_the_leader_and_the_
     assert STATUS_S < float(outage["duration_s"]) < example.recoveries_s[-1] - killed_s + 2 * STATUS_S
 
 
-async def test_ctrl_c_leaves_nothing_behind_also_of_a_frozen_node(example: Example, tmp_path: Path) -> None:
+async def test_ctrl_c_cleans_up_including_frozen_node(example: Example, tmp_path: Path) -> None:
     os.kill(example.pids["node2"], signal.SIGSTOP)
     os.killpg(example.process.pid, signal.SIGINT)
     assert await example.process.wait() == 0

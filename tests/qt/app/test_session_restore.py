@@ -1,4 +1,4 @@
-"""The last session is restored, also if one cluster fails, but not after repeated crashes."""
+"""The last session is restored even if one cluster fails, but not after repeated crashes."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -78,7 +78,7 @@ async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) 
     assert home.messages == []
 
 
-async def test_an_unsaved_cluster_that_needs_no_login_is_restored_without_asking(home: Home) -> None:
+async def test_unsaved_cluster_without_login_is_restored(home: Home) -> None:
     async with home.run() as (program, _session):
         await program.fleet.open(ClusterConfig("127.0.0.1:9", (parse_address("etcd://127.0.0.1:9"),), Credentials()))
     async with home.run() as (program, _session):
@@ -86,7 +86,7 @@ async def test_an_unsaved_cluster_that_needs_no_login_is_restored_without_asking
         assert names(program) == ["127.0.0.1:9"]
 
 
-async def test_a_cluster_that_cannot_be_opened_is_named_and_no_demo_takes_its_place(home: Home) -> None:
+async def test_failed_restore_is_reported_without_demo(home: Home) -> None:
     broken = SavedCluster(id="", name="", addresses=("https://127.0.0.1:9",), ca_file=str(home.folder / "gone.pem"))
     home.file.write(LastSession((LastCluster(is_shown=True), LastCluster(broken))))
     async with home.run() as (program, _session):
@@ -95,7 +95,7 @@ async def test_a_cluster_that_cannot_be_opened_is_named_and_no_demo_takes_its_pl
     assert home.messages[0].startswith("https://127.0.0.1:9 is not monitored.")
 
 
-async def test_a_mistake_in_the_saved_clusters_does_not_end_monitoring(home: Home) -> None:
+async def test_invalid_saved_clusters_do_not_stop_monitoring(home: Home) -> None:
     home.file.write(LastSession((LastCluster(PROD),)))
     home.saved_clusters.path.write_text("[profiles")
     async with home.run() as (program, _session):
@@ -128,9 +128,9 @@ async def test_the_session_is_not_restored_after_two_crashes(home: Home) -> None
         await until(lambda: names(program) == ["Simulated cluster"])
         # As a crash at this point leaves it.
         assert home.file.read().attempts == MAX_ATTEMPTS
-        crashed = home.file.read()
+        crashed_session = home.file.read()
     assert home.file.read().attempts == 0
-    home.file.write(crashed)
+    home.file.write(crashed_session)
     async with home.run() as (program, _session):
         await until(lambda: bool(home.messages))
         assert program.fleet.opened == ()

@@ -1,4 +1,4 @@
-"""What the first instance of the app opens when another start asks for it."""
+"""Handling of open requests that a second launch forwards to the running instance."""
 
 import asyncio
 from pathlib import Path
@@ -49,7 +49,7 @@ async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: Windo
     await program.secrets.set("b", "password", "pw")
     await open_forwarded_request(request_for("b"), program, host)
     assert host.window.windowTitle() == "b · Helios"
-    assert [opened.config.name for opened in program.fleet.opened] == ["a", "b"]
+    assert [cluster.config.name for cluster in program.fleet.opened] == ["a", "b"]
 
 
 async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: ClusterManager) -> None:
@@ -100,9 +100,7 @@ def test_a_request_is_decoded_unchanged() -> None:
     assert OpenRequest.decode(request.encode()) == request
 
 
-async def test_missing_password_of_the_first_start_is_asked_in_the_window(
-    host: WindowHost, program: ClusterManager
-) -> None:
+async def test_first_launch_prompts_for_missing_password(host: WindowHost, program: ClusterManager) -> None:
     source = ResolvedSource(SourceOptions(name="b"))
     resolving = asyncio.create_task(_resolve_cluster(StartOptions(request_for("b"), source.resolve, None, None), host))
     dialog = await opened(host.window, QuestionDialog)

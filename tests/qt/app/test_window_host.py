@@ -1,4 +1,4 @@
-"""The window of the real program: which cluster it shows, its theme, and how it ends."""
+"""The application's window host: cluster selection, theme and shutdown."""
 
 import asyncio
 import re
@@ -35,7 +35,7 @@ def cluster(name: str, port: int) -> ClusterConfig:
     return ClusterConfig(name, (parse_address(f"http://127.0.0.1:{port}"),), Credentials("ops", "pw"))
 
 
-async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters(host: WindowHost) -> None:
+async def test_open_cluster_replaces_all_clusters_page(host: WindowHost) -> None:
     window = host.window
     await host.connect(cluster("a", 9))
     window.view.navigator.toggle_all_clusters()
@@ -76,9 +76,7 @@ async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, set
     assert settings.value("geometry") is not None
 
 
-async def test_example_of_the_start_page_says_what_happened_and_is_no_recent_recording(
-    host: WindowHost, settings: QSettings
-) -> None:
+async def test_example_has_summary_and_is_not_in_recents(host: WindowHost, settings: QSettings) -> None:
     window = host.window
     window.show()
     click(window.start_page.example)
@@ -87,7 +85,7 @@ async def test_example_of_the_start_page_says_what_happened_and_is_no_recent_rec
     assert recent_recordings(settings) == ()
 
 
-async def test_window_says_that_it_waits_for_the_past_of_the_demo(
+async def test_window_indicates_demo_history_loading(
     host: WindowHost, program: ClusterManager, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     may_run = asyncio.Event()
@@ -112,7 +110,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     await until(lambda: window.start_page.headline[0] == "Helios Desktop")
 
 
-async def test_recording_is_whole_again_after_its_incident(host: WindowHost, tmp_path: Path) -> None:
+async def test_full_range_is_restored_after_incident(host: WindowHost, tmp_path: Path) -> None:
     window = host.window
     incident = write_example(tmp_path / "slow.helios")
     window.show()
@@ -169,23 +167,21 @@ async def test_banner_names_the_keyring_until_it_responds(
     assert banner.text == later
 
 
-async def test_reconnect_replaces_a_monitor_that_an_error_has_stopped(
-    host: WindowHost, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_reconnect_replaces_failed_monitor(host: WindowHost, monkeypatch: pytest.MonkeyPatch) -> None:
     window = host.window
     with monkeypatch.context() as patch:
         patch.setattr(asyncio.get_running_loop(), "call_exception_handler", Mock())
         patch.setattr(Monitor, "run", AsyncMock(side_effect=RuntimeError("a bug")))
         await host.connect(cluster("a", 9))
         await until(lambda: "a bug" in window.panels.banner.text)
-    stopped = window.view.live
+    stopped_monitor = window.view.live
     choose_action(window.commands["cluster.reconnect"])
-    await until(lambda: window.view.live not in (None, stopped))
+    await until(lambda: window.view.live not in (None, stopped_monitor))
     assert "a bug" not in window.panels.banner.text
-    assert [opened.is_dead for opened in host.opened] == [False]
+    assert [open_cluster.is_dead for open_cluster in host.opened] == [False]
 
 
-async def test_file_that_was_still_loading_does_not_open_after_escape(host: WindowHost, tmp_path: Path) -> None:
+async def test_escape_cancels_loading_file(host: WindowHost, tmp_path: Path) -> None:
     write_example(tmp_path / "example.helios")
     opening = asyncio.create_task(host.open_recording(tmp_path / "example.helios"))
     await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""The true values of a stream of raw messages. It imports nothing from the product."""
+"""Compute reference values from raw messages, without importing any product code."""
 
 from bisect import bisect_left
 from collections.abc import Sequence
@@ -47,10 +47,11 @@ def _overdue_s(first_s: float, second_s: float) -> float:
 
 def metric(log: Log, node: str, name: str) -> list[Value]:
     """Return a gauge, or the total of a counter."""
-    sent = (entry for entry in log if entry[1:3] == (node, "custom_metrics") and name in entry.data)
+    entries = (entry for entry in log if entry[1:3] == (node, "custom_metrics") and name in entry.data)
     events = [entry for entry in log if entry.data is None]  # searching the whole log for each message takes seconds
     return [
-        Value(entry.at_s, entry.data[name]["value"], _end_s(events, entry, "closed", "metrics off")) for entry in sent
+        Value(entry.at_s, entry.data[name]["value"], _end_s(events, entry, "closed", "metrics off"))
+        for entry in entries
     ]
 
 
@@ -107,12 +108,14 @@ def quiet_rate(log: Log, node: str, name: str) -> list[Value]:
 
 def mean_latency(log: Log) -> list[Value]:
     """Return the mean of the calls between two messages. The first two pairs of a node only prove its totals."""
-    found = []
+    means = []
     for node in {entry.node for entry in log}:
-        sent = [(entry, entry.data["aggregated"]["append_entries"]) for entry in log if entry[1:3] == (node, "latency")]
-        with_calls = [(entry, old, new) for (_, old), (entry, new) in pairwise(sent) if new["count"] > old["count"]]
+        entries = [
+            (entry, entry.data["aggregated"]["append_entries"]) for entry in log if entry[1:3] == (node, "latency")
+        ]
+        with_calls = [(entry, old, new) for (_, old), (entry, new) in pairwise(entries) if new["count"] > old["count"]]
         for (before, *_), (entry, old, new) in pairwise(with_calls[1:]):
             total_ms = new["count"] * new["avg_value_ms"] - old["count"] * old["avg_value_ms"]
             until_s = min(_end_s(log, entry, "closed"), _overdue_s(before.at_s, entry.at_s))
-            found.append(Value(entry.at_s, total_ms / (new["count"] - old["count"]), until_s))
-    return sorted(found)
+            means.append(Value(entry.at_s, total_ms / (new["count"] - old["count"]), until_s))
+    return sorted(means)

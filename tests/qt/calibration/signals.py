@@ -1,4 +1,4 @@
-"""Three servers that send only the guide's messages, with signals whose true values are known."""
+"""Three servers that send synthetic signals with known values, using only Helios protocol messages."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -101,11 +101,11 @@ class _Server:
         table = {f"z_{number}": {"type": "gauge", "value": 1.0} for number in range(plan.others)}
         table["queue"] = {"type": "gauge", "value": level * self._number / 2}
         table["requests"] = {"type": "counter", "value": self._requests}
-        wanted = self._wanted(table)
+        metrics = self._wanted(table)
         if not 0 <= second - plan.off_s <= _AWAY_S:
-            yield "custom_metrics", wanted
+            yield "custom_metrics", metrics
 
     def _wanted(self, table: dict[str, Any]) -> dict[str, Any]:
-        changed = {name: value for name, value in table.items() if value != self._sent.get(name)}
+        changes = {name: value for name, value in table.items() if value != self._sent.get(name)}
         self._sent |= table
-        return changed if self._plan.sends_only_changes else table
+        return changes if self._plan.sends_only_changes else table

@@ -1,4 +1,4 @@
-"""Each number in the window, in a graph's CSV and in the report is the one that `reference.py` computes."""
+"""Values in the GUI, graph CSV exports and the report match those computed by `reference.py`."""
 
 import csv
 import html
@@ -40,8 +40,8 @@ _FACTORS: Final = {"µs": 1e-3, "s": 1e3}
 
 def number(text: str) -> float | None:
     """Read a number as a person does; a latency in milliseconds. A dash is None."""
-    found = re.match(r"\+?([\d.]+)(µs|s)?", "".join(text.split()))
-    return float(found[1]) * _FACTORS.get(found[2], 1) if found else None
+    match = re.match(r"\+?([\d.]+)(µs|s)?", "".join(text.split()))
+    return float(match[1]) * _FACTORS.get(match[2], 1) if match else None
 
 
 def shown_as(value: float | None, graph: str = "") -> object:
@@ -65,8 +65,8 @@ def true_value(log: Log, graph: str, name: str, at_s: float) -> float | None:
 def deliver(fake: FakeCluster, log: Log, until_s: int) -> None:
     """Let the monitor receive the entries up to a whole second, with a tick per second."""
     ticks = [Entry(second, "", "tick") for second in range(until_s + 1)]
-    due = [entry for entry in (*log, *ticks) if fake.now_s - START_S < entry.at_s <= until_s]
-    for at_s, node, entry_type, data in sorted(due, key=lambda entry: entry.at_s):
+    due_entries = [entry for entry in (*log, *ticks) if fake.now_s - START_S < entry.at_s <= until_s]
+    for at_s, node, entry_type, data in sorted(due_entries, key=lambda entry: entry.at_s):
         fake.now_s = START_S + at_s
         match entry_type:
             case "tick":
@@ -96,8 +96,8 @@ def check_cards(window: MainWindow, log: Log, at_s: float) -> None:
     for node, widget in window.panels.nodes.cards.items():
         status = reference.status_at(log, node, at_s)
         values = {value.label: value.text for value in widget.card.values}
-        shown = [number(values[label]) for label in ("Term", "Commit", "Applied")]
-        assert shown == [status["term"], status["commit_index"], status["last_applied"]], (node, at_s)
+        shown_values = [number(values[label]) for label in ("Term", "Commit", "Applied")]
+        assert shown_values == [status["term"], status["commit_index"], status["last_applied"]], (node, at_s)
 
 
 def check_list(window: MainWindow, log: Log, at_s: float) -> None:
@@ -116,7 +116,7 @@ def check_legends(window: MainWindow, log: Log, at_s: float, end_s: float) -> No
     for graph, table in zip(GRAPHS, window.panels.charts.labels.tables, strict=True):
         model = table.model()
         texts = ([model.index(row, column).data() for column in range(4)] for row in range(model.rowCount()))
-        rows = {name: (number(value), number(peak)) for name, value, _usual, peak in texts if table.isVisible()}
+        rows = {name: (number(value), number(peak)) for name, value, _baseline, peak in texts if table.isVisible()}
         for name, values in true_lines(log, graph).items():
             # The reference has one latency line, and the legend a row per leader, such as "node1 mean".
             figures = [row for label, row in rows.items() if label.endswith(name)]
@@ -125,7 +125,7 @@ def check_legends(window: MainWindow, log: Log, at_s: float, end_s: float) -> No
             value = next(iter(current_values), None)
             peak = max((peak for _value, peak in figures if peak is not None), default=None)
             assert value == shown_as(true_value(log, graph, name, at_s), graph), (graph, name, at_s)
-            true_peak = max((sent.value for sent in values if sent.at_s <= end_s), default=None)
+            true_peak = max((sample.value for sample in values if sample.at_s <= end_s), default=None)
             if true_peak is None and "counter" in graph and name in rows:
                 true_peak = 0  # it has only been quiet
             assert not table.isVisible() or peak == shown_as(true_peak, graph), (graph, name)
@@ -133,16 +133,16 @@ def check_legends(window: MainWindow, log: Log, at_s: float, end_s: float) -> No
 
 def check_pointer(window: MainWindow, log: Log, at_s: float) -> None:
     charts = window.panels.charts
-    for graph, placed in zip(GRAPHS, charts.drawn, strict=True):
-        words = tip(charts, place(charts, START_S + at_s, round(placed.area.center().y())))
-        shown = {found[1]: number(words[found.end() :]) for found in re.finditer(r"(mean|node\d): ", words)}
+    for graph, plot in zip(GRAPHS, charts.drawn, strict=True):
+        tooltip = tip(charts, place(charts, START_S + at_s, round(plot.area.center().y())))
+        shown_values = {match[1]: number(tooltip[match.end() :]) for match in re.finditer(r"(mean|node\d): ", tooltip)}
         pointed_s = ((charts.pointed_ns or 0) - START_S * NS) / NS
         assert abs(pointed_s - at_s) <= 5 * charts.scale.span_ns / NS / charts.scale.width_px
         for name in true_lines(log, graph):
             # The three servers are told one after the other that a subscription ends.
             if not any(entry.type == "metrics off" and abs(entry.at_s - pointed_s) < 1 for entry in log):
                 value = true_value(log, graph, name, pointed_s)
-                assert shown.get(name) == shown_as(value, graph), (graph, name, pointed_s)
+                assert shown_values.get(name) == shown_as(value, graph), (graph, name, pointed_s)
     user.point(window.panels.header.cluster)
 
 
@@ -154,16 +154,16 @@ async def check_tables(window: MainWindow, log: Log) -> None:
         rows = list(csv.DictReader(copy.call_args.args[0].splitlines(), delimiter="\t"))
         for name, values in true_lines(log, graph.definition.key).items():
             cells = [(row["Time"], text) for row in rows for title, text in row.items() if name in title and text]
-            assert [float(text) for _time, text in cells] == pytest.approx([sent.value for sent in values])
+            assert [float(text) for _time, text in cells] == pytest.approx([sample.value for sample in values])
             times_s = [datetime.fromisoformat(time).timestamp() - START_S for time, _text in cells]
-            assert times_s == pytest.approx([sent.at_s for sent in values], abs=0.001)
+            assert times_s == pytest.approx([sample.at_s for sample in values], abs=0.001)
 
 
 def check_report(journal: Path, log: Log) -> None:
     report(journal)
     page = journal.with_suffix(".html").read_text("utf-8")
-    found = re.findall(r'graph-name">([^<]*)<br><b[^>]*>([^<]*)</b> <small>peak<', page)
-    peaks = {title: number(html.unescape(text)) for title, text in found}
+    matches = re.findall(r'graph-name">([^<]*)<br><b[^>]*>([^<]*)</b> <small>peak<', page)
+    peaks = {title: number(html.unescape(text)) for title, text in matches}
     # A report about one incident has only the graphs of that incident.
     if not any(entry.type == "closed" for entry in log):
         assert peaks["Commits"] == shown_as(10)

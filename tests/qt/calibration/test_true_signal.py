@@ -1,4 +1,4 @@
-"""Rates and usual values are those of the true signal, whatever the network and the sender's clock do to it."""
+"""Rates and baselines match the true signal despite distortion by the network and the sender's clock."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -134,7 +134,7 @@ SERVERS: Final = {
 
 
 @pytest.mark.parametrize("server", SERVERS.values(), ids=list(SERVERS))
-async def test_rates_and_usual_values_are_true(qapp: QApplication, tmp_path: Path, server: Server) -> None:
+async def test_rates_and_baselines_match_signal(qapp: QApplication, tmp_path: Path, server: Server) -> None:
     tolerance = 0.25 if server.clock is whole_seconds else 0.05
     fake = await begin(tmp_path / "signals.journal")
     settings = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)

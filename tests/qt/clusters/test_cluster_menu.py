@@ -13,7 +13,7 @@ from tests.support.qt import user
 
 
 @pytest.mark.slow
-async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(window: MainWindow) -> None:
+async def test_menu_lists_open_then_saved_clusters(window: MainWindow) -> None:
     user.click(window.panels.header.cluster)
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)

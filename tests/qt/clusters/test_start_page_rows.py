@@ -14,9 +14,7 @@ from tests.support.fakes import NS, START_S
 
 
 @pytest.mark.parametrize(("error", "colour"), [("", DARK.text_secondary), ("The file is damaged.", DARK.warning)])
-def test_only_a_recording_that_cannot_be_read_has_an_amber_symbol(
-    qtbot: QtBot, view: ViewContext, error: str, colour: QColor
-) -> None:
+def test_only_unreadable_recording_is_amber(qtbot: QtBot, view: ViewContext, error: str, colour: QColor) -> None:
     row = RecordingRow(view, RecentRecording(Path("night.helios"), START_S * NS, error=error), START_S * NS)
     qtbot.addWidget(row)
     (symbol,) = row.findChildren(Symbol)

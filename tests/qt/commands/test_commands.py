@@ -1,4 +1,4 @@
-"""Actions as the user meets them: in menus, by keys, and in tool tips, all from one declaration."""
+"""Menus, shortcuts and tooltips are generated from one declaration per action."""
 
 from collections.abc import Callable
 
@@ -82,9 +82,9 @@ class CommandsDriver:
 
 @pytest.fixture
 def driver(qapp: QApplication, qtbot: QtBot) -> CommandsDriver:
-    made = CommandsDriver()
-    qtbot.addWidget(made.window)
-    return made
+    commands_driver = CommandsDriver()
+    qtbot.addWidget(commands_driver.window)
+    return commands_driver
 
 
 def press(driver: CommandsDriver, control: QWidget, key: Qt.Key) -> list[str]:
@@ -96,27 +96,27 @@ def press(driver: CommandsDriver, control: QWidget, key: Qt.Key) -> list[str]:
 
 
 def test_unavailable_action_is_disabled_with_a_reason(driver: CommandsDriver) -> None:
-    again = driver.commands["one.again"]
-    assert again.isEnabled() is False
-    assert again.toolTip() == "No cluster is open."
+    again_action = driver.commands["one.again"]
+    assert again_action.isEnabled() is False
+    assert again_action.toolTip() == "No cluster is open."
     driver.commands.set_context(REPLAY)
-    assert again.isEnabled() is False
-    assert again.toolTip() == "Not available in a recording: it is not connected to a cluster."
+    assert again_action.isEnabled() is False
+    assert again_action.toolTip() == "Not available in a recording: it is not connected to a cluster."
     assert driver.commands["one.next"].isEnabled()
     driver.commands.set_context(LIVE)
-    assert again.isEnabled() is True
-    assert again.toolTip() == "Reconnect"
+    assert again_action.isEnabled() is True
+    assert again_action.toolTip() == "Reconnect"
     assert driver.commands["one.keep"].toolTip() == "Nothing is recorded for this cluster."
 
 
-def test_a_title_says_what_the_action_does_now(driver: CommandsDriver) -> None:
+def test_title_reflects_current_state(driver: CommandsDriver) -> None:
     assert driver.commands["one.hold"].text() == "&Hold"
     driver.commands.set_context(REPLAY)
     assert driver.commands["one.hold"].text() == "&Play"
     assert plain_title(driver.actions[4].title) == "Bells & whistles…"
 
 
-def test_plain_key_belongs_to_a_field_that_has_the_focus(driver: CommandsDriver) -> None:
+def test_focused_field_receives_plain_key(driver: CommandsDriver) -> None:
     driver.commands.set_context(REPLAY)
     assert press(driver, driver.table, Qt.Key.Key_L) == ["live"]
     assert press(driver, driver.field, Qt.Key.Key_L) == []
@@ -140,11 +140,11 @@ def test_a_tool_tip_has_keys_and_reason(driver: CommandsDriver) -> None:
     assert driver.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})"
 
 
-def test_menus_are_made_from_the_actions_and_say_what_is_on(driver: CommandsDriver) -> None:
+def test_menus_reflect_actions_and_checked_state(driver: CommandsDriver) -> None:
     Menus(driver.window, driver.commands, lambda _saved_cluster: None)
     view = next(menu for menu in driver.window.menuBar().findChildren(QMenu) if menu.title() == "&View")
-    shown = [action.text().partition("\t")[0] for action in view.actions() if not action.isSeparator()]
-    assert shown[:2] == ["&Hold", "&Live"]
+    titles = [action.text().partition("\t")[0] for action in view.actions() if not action.isSeparator()]
+    assert titles[:2] == ["&Hold", "&Live"]
     driver.is_on = True
     user.choose(driver.window, "View")
     assert driver.commands["one.dark"].isChecked()

@@ -1,4 +1,4 @@
-"""The palette: opened, typed into, chosen from and closed by the keyboard, without stopping anything."""
+"""Keyboard and mouse interaction with the non-blocking command palette."""
 
 from functools import partial
 
@@ -65,9 +65,9 @@ class PaletteDriver:
 
 @pytest.fixture
 def driver(qapp: QApplication, qtbot: QtBot) -> PaletteDriver:
-    made = PaletteDriver()
-    qtbot.addWidget(made.window)
-    return made
+    palette_driver = PaletteDriver()
+    qtbot.addWidget(palette_driver.window)
+    return palette_driver
 
 
 def test_enter_restores_the_focus_and_runs_the_entry(driver: PaletteDriver) -> None:
@@ -89,7 +89,7 @@ def test_escape_gives_the_focus_back(driver: PaletteDriver) -> None:
     assert driver.ran == []
 
 
-def test_the_same_keys_close_it_again(driver: PaletteDriver) -> None:
+def test_shortcut_toggles_palette(driver: PaletteDriver) -> None:
     driver.palette.open()
     driver.palette.open()
     assert not driver.palette.isVisible()
@@ -105,7 +105,7 @@ def test_focus_is_not_restored_to_a_deleted_control(driver: PaletteDriver, qtbot
     assert not driver.palette.isVisible()
 
 
-def test_arrows_and_pages_move_through_the_rows_and_tab_stays(driver: PaletteDriver) -> None:
+def test_navigation_keys_move_and_tab_keeps_focus(driver: PaletteDriver) -> None:
     driver.palette.open()
     assert driver.current() == "node7"  # recently used
     driver.press(Qt.Key.Key_Down, Qt.Key.Key_Tab)
@@ -150,7 +150,7 @@ def test_empty_result_is_shown(driver: PaletteDriver) -> None:
     assert driver.palette.isVisible()
 
 
-def test_a_click_runs_a_row_and_one_beside_it_closes(driver: PaletteDriver) -> None:
+def test_click_runs_row_and_outside_click_closes(driver: PaletteDriver) -> None:
     driver.palette.open()
     rows = driver.palette.list
     place = rows.visualRect(driver.palette.model.index(2, 0)).center()
@@ -166,23 +166,23 @@ def test_a_click_runs_a_row_and_one_beside_it_closes(driver: PaletteDriver) -> N
 
 
 def test_recently_used_entries_come_first(driver: PaletteDriver) -> None:
-    used = QSignalSpy(driver.palette.used)
+    spy = QSignalSpy(driver.palette.used)
     driver.palette.open()
     QTest.keyClicks(driver.palette.field, "node3")
     driver.press(Qt.Key.Key_Return)
-    assert used.at(0) == [("node3", "node7", "gone")]
+    assert spy.at(0) == [("node3", "node7", "gone")]
     driver.palette.open()
     assert driver.current() == "node3"
 
 
-def test_it_stays_in_the_middle_and_within_its_window(driver: PaletteDriver) -> None:
+def test_palette_stays_centred_within_window(driver: PaletteDriver) -> None:
     driver.palette.open()
     for width in (1200, 500):
         driver.window.resize(width, 600)
         QApplication.processEvents()
-        room = driver.palette.box.geometry()
-        assert abs(room.center().x() - width // 2) <= 1
-        assert driver.window.rect().contains(room)
+        geometry = driver.palette.box.geometry()
+        assert abs(geometry.center().x() - width // 2) <= 1
+        assert driver.window.rect().contains(geometry)
 
 
 def test_closed_palette_has_no_entries(driver: PaletteDriver) -> None:

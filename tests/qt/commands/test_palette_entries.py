@@ -1,4 +1,4 @@
-"""The search of the command palette."""
+"""Command palette search and ranking."""
 
 import pytest
 from hypothesis import given
@@ -69,7 +69,7 @@ def test_recently_used_titles_come_first() -> None:
     assert found("node1", recent={11: 0})[0] == "node1"  # the whole title
 
 
-def test_keywords_are_found_by_the_beginnings_of_their_words() -> None:
+def test_keywords_match_word_prefixes() -> None:
     choices = Titles([("Dark", "Theme night"), ("Light", "Theme"), ("Their view", "View")])
     assert [match.title_index for match in choices.find("the")] == [2, 0, 1]
     assert [match.title_index for match in choices.find("night")] == [0]
@@ -79,20 +79,20 @@ def test_keywords_are_found_by_the_beginnings_of_their_words() -> None:
 
 @pytest.mark.slow
 @given(titles, st.data())
-def test_a_whole_title_finds_itself_first(known: list[str], data: st.DataObject) -> None:
-    typed = data.draw(st.sampled_from(known))
+def test_exact_title_ranks_first(known: list[str], data: st.DataObject) -> None:
+    query = data.draw(st.sampled_from(known))
     recent = data.draw(st.dictionaries(st.integers(0, len(known) - 1), st.integers(0, 9)))
-    first = Titles([(title, "View") for title in known]).find(typed, recent)[0]
-    assert normalize(known[first.title_index]) == normalize(typed)
+    first = Titles([(title, "View") for title in known]).find(query, recent)[0]
+    assert normalize(known[first.title_index]) == normalize(query)
 
 
 @given(titles, st.text("abcdenotßé1", min_size=1, max_size=3))
-def test_the_marked_letters_are_the_typed_ones(known: list[str], word: str) -> None:
+def test_highlights_match_query(known: list[str], word: str) -> None:
     for index, letters in Titles([(title, "") for title in known]).find(word):
         assert "".join(normalize(known[index])[at] for at in sorted(letters)) == normalize(word)
 
 
-def test_title_ranks_before_keywords_and_these_before_inner_letters() -> None:
+def test_ranking_title_then_keyword_then_substring() -> None:
     choices = Titles([("Restart a process", ""), ("Open a recording…", "replay"), ("Incident report…", "")])
     assert [match.title_index for match in choices.find("rep")] == [2, 1, 0]
 

@@ -1,4 +1,4 @@
-"""Ctrl+K finds what only some clusters have: faults, metrics and kinds of RPC."""
+"""Ctrl+K finds cluster-specific entries: faults, metrics and RPC types."""
 
 from collections.abc import AsyncIterator
 
@@ -22,8 +22,8 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 async def stage(qapp: QApplication) -> AsyncIterator[Stage]:
     """Give a window with the demo."""
-    async with staged(qapp, STATES["demo"], DARK) as made:
-        yield made
+    async with staged(qapp, STATES["demo"], DARK) as demo_stage:
+        yield demo_stage
 
 
 def run(window: MainWindow, query: str) -> None:

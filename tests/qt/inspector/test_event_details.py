@@ -34,13 +34,13 @@ def tasks() -> Tasks:
 @pytest.fixture
 async def page(recorded: FakeCluster, tasks: Tasks) -> AsyncIterator[EventDetails]:
     """Return the page of a cluster that is recorded."""
-    made = EventDetails(view_of(recorded), tasks)
-    made.resize(440, 900)
-    made.show()
-    yield made
+    details = EventDetails(view_of(recorded), tasks)
+    details.resize(440, 900)
+    details.show()
+    yield details
     await tasks.close()
-    made.close()
-    made.deleteLater()
+    details.close()
+    details.deleteLater()
 
 
 def numbers_of(recorded: FakeCluster, event_type: str) -> list[int]:
@@ -52,7 +52,7 @@ def text_of(page: EventDetails) -> str:
     return page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
 
 
-def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: FakeCluster) -> None:
+def test_placeholder_without_event(qtbot: QtBot, live: FakeCluster) -> None:
     page = EventDetails(view_of(live), strict_tasks())
     qtbot.addWidget(page)
     page.show()
@@ -63,20 +63,20 @@ def test_without_an_event_it_says_what_to_do(qtbot: QtBot, live: FakeCluster) ->
 
 @pytest.mark.slow
 async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> None:
-    made = FakeDemoCluster()
-    await made.run(20)
-    stopped = made.leader
-    await made.fault(Stop(stopped))
-    await made.run(10)
-    await made.fault(Start(stopped))
-    await made.run(20)
-    page = EventDetails(view_of(made.fake), strict_tasks())
+    cluster = FakeDemoCluster()
+    await cluster.run(20)
+    old_leader = cluster.leader
+    await cluster.fault(Stop(old_leader))
+    await cluster.run(10)
+    await cluster.fault(Start(old_leader))
+    await cluster.run(20)
+    page = EventDetails(view_of(cluster.fake), strict_tasks())
     qtbot.addWidget(page)
-    log = made.fake.monitor.log
+    log = cluster.fake.monitor.log
     number = max(number for number in range(log.end) if isinstance(log[number].body, Incident))
     page.show()
     select_event(page._view, number)
-    assert f"; {made.leader} took over" in page.title
+    assert f"; {cluster.leader} took over" in page.title
 
 
 @pytest.mark.slow
@@ -89,14 +89,14 @@ async def test_event_is_explained_with_where_to_look(page: EventDetails, recorde
 
 @pytest.mark.slow
 async def test_related_event_is_one_click_away(page: EventDetails, recorded: FakeCluster) -> None:
-    (lost,) = numbers_of(recorded, "leader_lost")
-    elected = numbers_of(recorded, "leader_change")[-1]
-    select_event(page._view, lost)
+    (loss_event,) = numbers_of(recorded, "leader_lost")
+    election_event = numbers_of(recorded, "leader_change")[-1]
+    select_event(page._view, loss_event)
     await until(lambda: "Loading…" not in text_of(page))
     assert "+1.9 s\nnode2 became leader, term 5 (end)" in text_of(page)
     spy = QSignalSpy(page.event_activated)
-    user.click_link(page.text, f"event:{elected}")
-    assert spy.at(0) == [elected]
+    user.click_link(page.text, f"event:{election_event}")
+    assert spy.at(0) == [election_event]
 
 
 @pytest.mark.slow
@@ -119,7 +119,7 @@ async def test_raw_message_is_shown_and_another_one_opens_instead(page: EventDet
 
 @pytest.mark.slow
 async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) -> None:
-    (lost,) = numbers_of(recorded, "leader_lost")
+    (loss_event,) = numbers_of(recorded, "leader_lost")
     assert recorded.monitor.recording_path is not None
     replay = await open_replay(recorded.monitor.recording_path, recorded.monitor.config)
     view = ViewContext(DARK, TimeStyle.UTC)
@@ -127,7 +127,7 @@ async def test_replay_reads_later_events_from_the_file(recorded: FakeCluster) ->
     tasks = strict_tasks()
     page = EventDetails(view, tasks, lambda number: replay.log[number])
     page.show()
-    select_event(page._view, lost)
+    select_event(page._view, loss_event)
     await until(lambda: "(end)" in text_of(page))
     await tasks.close()
     page.close()
@@ -151,11 +151,11 @@ async def test_without_a_recording_nothing_is_loaded(qapp: QApplication) -> None
     page.deleteLater()
 
 
-def test_json_is_indented_with_its_digits_and_long_text_is_cut() -> None:
+def test_json_formatting_and_truncation() -> None:
     assert pretty('{"n":1.50}') == '{\n  "n": 1.50\n}'
     assert pretty("{broken") == "{broken"
-    nested = "[" * 5_000 + "]" * 5_000
-    assert pretty(nested) == nested
+    nested_json = "[" * 5_000 + "]" * 5_000
+    assert pretty(nested_json) == nested_json
     cut = pretty("x" * (MAX_CHARACTERS + 5))
     assert len(cut) < MAX_CHARACTERS + 100
     assert "truncated" in cut

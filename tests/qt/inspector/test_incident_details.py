@@ -45,13 +45,13 @@ async def explain(window: MainWindow) -> Explain:
 @pytest.fixture
 def cluster() -> FakeGoCluster:
     """Return three real gateways, one node of which has stopped."""
-    made = FakeGoCluster()
-    made.open()
-    made.run(20)
-    made.down = frozenset({"node-2"})
-    made.lose("node-2", Cause.REFUSED)
-    made.run(17)
-    return made
+    go_cluster = FakeGoCluster()
+    go_cluster.open()
+    go_cluster.run(20)
+    go_cluster.down = frozenset({"node-2"})
+    go_cluster.lose("node-2", Cause.REFUSED)
+    go_cluster.run(17)
+    return go_cluster
 
 
 async def test_why_begins_with_the_headline_and_the_impact(explain: Explain, cluster: FakeGoCluster) -> None:
@@ -76,23 +76,21 @@ async def test_why_does_not_repeat_a_headline_that_has_a_detail(explain: Explain
 
 
 async def test_report_that_a_member_is_stopped_is_quoted_once(explain: Explain) -> None:
-    made = FakeDemoCluster()
-    await made.run(12)
-    await made.fault(Stop(made.leader))
-    await made.run(12)
-    assert explain(made.fake).text.plain_text.count("reports that it is down") == 1
+    cluster = FakeDemoCluster()
+    await cluster.run(12)
+    await cluster.fault(Stop(cluster.leader))
+    await cluster.run(12)
+    assert explain(cluster.fake).text.plain_text.count("reports that it is down") == 1
 
 
-async def test_what_to_do_is_concrete(explain: Explain, cluster: FakeGoCluster) -> None:
+async def test_advice_is_concrete(explain: Explain, cluster: FakeGoCluster) -> None:
     page = explain(cluster.fake)
     text = page.text.plain_text
     assert "Start node-2." in text
     assert re.search(r"Find out whether the process or the machine of node-2 .*ended, around 08:00:2", text)
 
 
-async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(
-    explain: Explain, live: FakeCluster
-) -> None:
+async def test_step_command_is_monospaced_and_selectable(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     text = page.text
     command = "etcdctl member remove '<b>&'"
@@ -108,15 +106,15 @@ async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(
 async def test_link_of_a_step_opens_in_the_browser(
     explain: Explain, live: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    opened: list[QUrl] = []
-    monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
+    urls: list[QUrl] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", urls.append)
     text = explain(live).text
     text.show_body(steps([Step("Back up the data.", link=procedures.BACK_UP)]), "steps")
     user.click_link(text, "https:")
-    assert opened == [QUrl(procedures.BACK_UP)]
+    assert urls == [QUrl(procedures.BACK_UP)]
 
 
-async def test_healthy_cluster_has_nothing_to_do(explain: Explain, live: FakeCluster) -> None:
+async def test_healthy_cluster_has_no_advice(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     assert page.title == "Why the cluster is healthy"
     assert "What to do" not in page.text.plain_text
@@ -137,18 +135,18 @@ async def test_evidence_opens_the_raw_message_and_copies_it(explain: Explain, li
 
 
 async def test_split_brain_lists_who_claims_leadership(explain: Explain) -> None:
-    made = FakeGoCluster()
-    made.open()
-    made.run(20)
-    made.leaders = ("node-1", "node-3")
-    made.run(17)
-    page = explain(made.fake)
+    cluster = FakeGoCluster()
+    cluster.open()
+    cluster.run(20)
+    cluster.leaders = ("node-1", "node-3")
+    cluster.run(17)
+    page = explain(cluster.fake)
     text = page.text.plain_text
     assert "leadership in term 42." in text
     assert "Stop all client writes." in text
 
 
-async def test_large_cluster_lists_only_some_reports_and_has_no_drawing(explain: Explain) -> None:
+async def test_large_cluster_limits_reports_and_omits_diagram(explain: Explain) -> None:
     ring = Ring(25)
     ring.beat(3)
     state = ring.fake.monitor.state
@@ -157,17 +155,17 @@ async def test_large_cluster_lists_only_some_reports_and_has_no_drawing(explain:
     assert draw_connectivity(peer_links(state), state.health, DARK, 392, 1.0) is None
 
 
-async def test_connectivity_has_no_working_link_to_a_partitioned_leader(explain: Explain) -> None:
-    made = FakeDemoCluster()
-    await made.run(12)
-    leader = made.leader
-    await made.fault(Partition((leader,)))
-    await made.run(25)
-    page = explain(made.fake)
+async def test_partitioned_leader_has_no_working_link(explain: Explain) -> None:
+    cluster = FakeDemoCluster()
+    await cluster.run(12)
+    leader = cluster.leader
+    await cluster.fault(Partition((leader,)))
+    await cluster.run(25)
+    page = explain(cluster.fake)
     assert page.title == f"{leader} is partitioned"
-    about = [item for item in page.text.accessibleDescription().split(". ") if leader in item]
-    assert about
-    assert all(item.startswith("No contact between") for item in about)
+    leader_links = [item for item in page.text.accessibleDescription().split(". ") if leader in item]
+    assert leader_links
+    assert all(item.startswith("No contact between") for item in leader_links)
     (image,) = page.text.images.values()
     colours = {image.pixelColor(x, y).name() for x in range(image.width()) for y in range(image.height())}
     assert DARK.critical.name() in colours
@@ -218,7 +216,7 @@ async def test_page_keeps_updating_after_a_click_on_a_link(explain: Explain, liv
     assert "22:13:22" in page.text.plain_text
 
 
-async def test_link_with_the_keyboard_focus_does_not_hold_the_page(explain: Explain, live: FakeCluster) -> None:
+async def test_focused_link_does_not_block_updates(explain: Explain, live: FakeCluster) -> None:
     page = explain(live)
     page.text.setFocus()
     user.press(page.text, "Tab")
@@ -232,7 +230,7 @@ async def test_link_with_the_keyboard_focus_does_not_hold_the_page(explain: Expl
     assert "{" not in page.text.plain_text
 
 
-async def test_why_says_what_is_not_seen_without_metrics(explain: Explain) -> None:
+async def test_why_explains_missing_metrics(explain: Explain) -> None:
     fake = FakeCluster()
     for observation in without_metrics().observations:
         fake.see(observation)

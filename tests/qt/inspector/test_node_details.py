@@ -1,4 +1,4 @@
-"""An open node shows its state, what each gateway reports about it, and how it compares with the leader."""
+"""The node details page: state, each gateway's reports and comparison with the leader."""
 
 import json
 from collections.abc import AsyncIterator
@@ -104,7 +104,7 @@ def test_card_and_panel_agree_on_leader_lag(qtbot: QtBot, fake: FakeCluster) -> 
 
 
 @pytest.mark.parametrize(("log_end", "waiting"), [(113, "13"), (100, "0"), (7, None), (None, None)])
-def test_leader_shows_waiting_writes_unless_its_log_has_restarted(
+def test_leader_shows_pending_writes_unless_log_reset(
     qtbot: QtBot, fake: FakeCluster, log_end: int | None, waiting: str | None
 ) -> None:
     status = {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 100, "indices": {"last_log": log_end}}
@@ -118,7 +118,7 @@ def test_leader_shows_waiting_writes_unless_its_log_has_restarted(
         assert row(page, "Writes waiting", 1) == [waiting]
 
 
-def test_leader_without_followers_has_the_advice_for_the_cluster(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+def test_leader_without_followers_has_cluster_advice(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-1", "node-2"})
     for node in cluster.down:
         cluster.lose(node, Cause.REFUSED)
@@ -142,7 +142,7 @@ def test_follower_is_compared_with_the_leader(qtbot: QtBot, cluster: FakeGoClust
     assert row(page, "Latency, p50")[0].endswith("µs")
 
 
-def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+def test_unreachable_node_shows_advice_and_reporters(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-2"})
     cluster.lose("node-2", Cause.REFUSED)
     cluster.run(17)
@@ -156,7 +156,7 @@ def test_unreachable_node_says_what_to_do_and_who_reports_it(qtbot: QtBot, clust
     assert any("ago" in head for head in row(page, "Compared with the leader", 3))
 
 
-def test_connection_has_clock_skew_and_an_estimate_of_dropped_messages(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+def test_connection_shows_skew_and_dropped_messages(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.down = frozenset({"node-1"})
     cluster.run(10)
     cluster.down = frozenset()
@@ -177,7 +177,7 @@ def test_dropped_messages_are_unknown_until_they_are_numbered(qtbot: QtBot, live
     assert row(page_of(qtbot, live, "node1"), "Dropped", 1) == ["1 message"]
 
 
-def test_node_without_a_gateway_says_so(qtbot: QtBot) -> None:
+def test_node_without_gateway_is_labelled(qtbot: QtBot) -> None:
     cluster = FakeGoCluster("node-3")
     cluster.open()
     cluster.run(8)
@@ -203,7 +203,7 @@ def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: Fa
     assert conflict not in other.text.plain_text
 
 
-def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+def test_copy_addresses_and_open_status_json(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     page = page_of(qtbot, cluster.fake, "node-1")
     user.click(page.copy)
     assert QGuiApplication.clipboard().text() == "http://10.20.0.11:8443\n10.20.0.11:7000"
@@ -251,7 +251,7 @@ def test_etcd_member_has_the_address_and_the_id_for_etcdctl(qtbot: QtBot) -> Non
     assert row(page, "Member ID", 1) == [fake.monitor.state.members["n2"].member_id] != [""]
 
 
-def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+def test_connection_test_is_offered_only_when_live(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     view = view_of(cluster.fake)
     page = NodeDetails(view, strict_tasks())
     qtbot.addWidget(page)
@@ -264,11 +264,11 @@ def test_connection_test_is_offered_only_for_the_present(qtbot: QtBot, cluster: 
     assert not page.test.isVisible()
 
 
-def test_node_that_is_no_member_says_so(qtbot: QtBot, live: FakeCluster) -> None:
+def test_non_member_is_labelled(qtbot: QtBot, live: FakeCluster) -> None:
     assert page_of(qtbot, live, "node4").text.plain_text.strip() == "node4 is not in the cluster at this time."
 
 
-def test_node_that_is_back_has_no_advice_while_its_incident_lasts(qtbot: QtBot, fake: FakeCluster) -> None:
+def test_recovered_node_in_open_incident_has_no_advice(qtbot: QtBot, fake: FakeCluster) -> None:
     nodes = ("node1", "node2", "node3")
     for node in nodes:
         fake.phase(node, Phase.LIVE)
@@ -282,7 +282,7 @@ def test_node_that_is_back_has_no_advice_while_its_incident_lasts(qtbot: QtBot, 
     assert "What to do" not in page_of(qtbot, fake, "node2").text.plain_text
 
 
-def test_past_time_has_no_verdict_in_the_present_tense(qtbot: QtBot, cluster: FakeGoCluster) -> None:
+def test_historical_status_avoids_present_tense(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     view = view_of(cluster.fake)
     page = NodeDetails(view, strict_tasks())
     qtbot.addWidget(page)

@@ -1,4 +1,4 @@
-"""A window that watches a recorded cluster."""
+"""Fixture for a window that monitors and records a cluster."""
 
 import pytest
 

@@ -40,7 +40,7 @@ async def noted(window: MainWindow, text: str) -> None:
     await until(lambda: not dialog.isVisible())
 
 
-async def test_note_on_the_present_of_a_live_cluster(window: MainWindow, fake: FakeCluster) -> None:
+async def test_note_at_current_time(window: MainWindow, fake: FakeCluster) -> None:
     await noted(window, "")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
@@ -50,7 +50,7 @@ async def test_note_on_the_present_of_a_live_cluster(window: MainWindow, fake: F
     assert note.text == ""
 
 
-async def test_note_on_the_present_while_an_open_incident_is_explained(window: MainWindow, fake: FakeCluster) -> None:
+async def test_note_at_current_time_with_open_incident(window: MainWindow, fake: FakeCluster) -> None:
     for _period in range(4):
         fake.wait(5)
         fake.frame("node1", "error", STOPPED)
@@ -81,15 +81,15 @@ async def test_note_on_the_selected_event_at_its_time(window: MainWindow, fake: 
 
 async def test_note_on_the_selected_range(window: MainWindow, fake: FakeCluster) -> None:
     window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
-    chosen = drawn(window.panels.charts).visible_ns()
+    range_ns = drawn(window.panels.charts).visible_ns()
     await noted(window, "all of it")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
-    assert (note.at_ns, note.until_ns) == chosen
+    assert (note.at_ns, note.until_ns) == range_ns
     assert note.event is None
 
 
-async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_is(
+async def test_recording_note_does_not_affect_live_journal(
     window: MainWindow, fake: FakeCluster, tmp_path: Path
 ) -> None:
     other = await journal(tmp_path / "other.journal")
@@ -174,9 +174,9 @@ async def test_text_is_kept_if_a_note_cannot_be_written(
 
     monkeypatch.setattr("helios_desktop.qt.playback.notes_controller.add_note", refuse)
     await noted(window, "the lease expired")
-    again = await opened(window, NoteDialog)
-    assert again.text == "the lease expired"
-    assert any("The note was not kept" in label.text() for label in again.findChildren(QLabel))
+    retry_dialog = await opened(window, NoteDialog)
+    assert retry_dialog.text == "the lease expired"
+    assert any("The note was not kept" in label.text() for label in retry_dialog.findChildren(QLabel))
     monkeypatch.undo()
-    again.accept()
+    retry_dialog.accept()
     await until(lambda: [note.text for note in notes_in(tmp_path / "other.journal")] == ["the lease expired"])

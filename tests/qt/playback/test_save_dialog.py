@@ -66,7 +66,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
 
 
 @pytest.mark.slow
-async def test_opening_begins_in_the_folder_for_saving(window: MainWindow, tmp_path: Path) -> None:
+async def test_open_dialog_starts_in_save_directory(window: MainWindow, tmp_path: Path) -> None:
     async def folder_to_open() -> Path:
         choose_action(window.commands["recording.open"])
         picker = await opened(window, QFileDialog)
@@ -95,19 +95,19 @@ async def test_range_of_the_graphs_is_offered(window: MainWindow, command: str) 
 @pytest.mark.slow
 async def test_selected_range_is_the_default(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
     window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
-    selected = drawn(window.panels.charts).visible_ns()
+    range_ns = drawn(window.panels.charts).visible_ns()
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     assert chosen_in(dialog) == "Selected range"
     dialog.path.setText(str(tmp_path / "part.helios"))
     dialog.start()
     await until(lambda: not dialog.is_writing)
-    with JournalReader(tmp_path / "part.helios") as part, JournalReader(tmp_path / "demo.journal") as whole:
+    with JournalReader(tmp_path / "part.helios") as part, JournalReader(tmp_path / "demo.journal") as journal:
         extent = part.extent()
-        all_there_is = whole.extent()
+        all_there_is = journal.extent()
     assert extent.first_ns is not None
     assert extent.last_ns is not None
-    assert selected[0] <= extent.first_ns <= extent.last_ns < selected[1]
+    assert range_ns[0] <= extent.first_ns <= extent.last_ns < range_ns[1]
     assert 0 < extent.observations < all_there_is.observations
 
 
@@ -148,12 +148,12 @@ async def test_cancel_stops_saving_and_leaves_no_file(
 async def test_a_window_that_closes_ends_its_export_first(
     window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ended: list[Path] = []
+    finished_paths: list[Path] = []
 
     def slow_export(path: Path, *_more: object, progress: Callable[[float], None]) -> int:
         while not is_cancelled.get()():
             progress(0.5)
-        ended.append(path)
+        finished_paths.append(path)
         raise ExportCancelled
 
     monkeypatch.setattr("helios_desktop.qt.timeline.export_dialog.write_export", slow_export)
@@ -164,7 +164,7 @@ async def test_a_window_that_closes_ends_its_export_first(
     await until(lambda: dialog.progress.value() > 0)
     window.close()
     await window.shut_down()
-    assert ended == [tmp_path / "x.jsonl"]
+    assert finished_paths == [tmp_path / "x.jsonl"]
 
 
 @pytest.mark.slow
@@ -193,27 +193,27 @@ async def test_saving_needs_a_recording(window: MainWindow) -> None:
 
 def test_time_ranges_show_their_end() -> None:
     now_ns = 1_700_000_000 * NS
-    plain = time_span_options(now_ns, None, None, TimeStyle.UTC)
-    assert [choice.text for choice in plain] == [
+    default_options = time_span_options(now_ns, None, None, TimeStyle.UTC)
+    assert [choice.text for choice in default_options] == [
         "Last 5 minutes",
         "Last 30 minutes",
         "Everything recorded",
     ]
-    assert plain[0].span == (now_ns - 300 * NS, now_ns + 1)
-    assert plain[0].detail == "until 2023-11-14 22:13:20 UTC"
+    assert default_options[0].span == (now_ns - 300 * NS, now_ns + 1)
+    assert default_options[0].detail == "until 2023-11-14 22:13:20 UTC"
     view = (now_ns - 60 * NS, now_ns)
-    chosen = (now_ns - 30 * NS, now_ns - 10 * NS)
-    more = time_span_options(now_ns, chosen, view, TimeStyle.RELATIVE)
-    assert [choice.span for choice in more if choice.is_default] == [chosen]
-    assert view in [choice.span for choice in more]
+    range_ns = (now_ns - 30 * NS, now_ns - 10 * NS)
+    all_options = time_span_options(now_ns, range_ns, view, TimeStyle.RELATIVE)
+    assert [choice.span for choice in all_options if choice.is_default] == [range_ns]
+    assert view in [choice.span for choice in all_options]
 
 
 @pytest.mark.slow
 async def test_report_is_about_the_shown_incident_and_can_be_opened(
     window: MainWindow, fake: FakeCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    opened: list[QUrl] = []
-    monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
+    urls: list[QUrl] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", urls.append)
     *_earlier, incident = (event.body for event in fake.monitor.log.events(0) if isinstance(event.body, Incident))
     window.view.navigator.open_incident(incident)
     await until(lambda: window.view.description is not None)
@@ -226,7 +226,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     await until(banner.open_file.isVisible)
     assert "<h1>node1 was not responding" in (tmp_path / "report.html").read_text("utf-8")
     click(banner.open_file)
-    assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
+    assert [url.toLocalFile() for url in urls] == [str(tmp_path / "report.html")]
     assert banner.text.startswith("Cannot open ")
     export = window.findChildren(TimelinePanel)[0].open_export()
     assert export is not None

@@ -1,4 +1,4 @@
-"""All settings in one dialog: changed at once, and always the same as the file, whoever changes it."""
+"""The settings dialog applies changes immediately and stays in sync with the settings file."""
 
 import shlex
 import sys
@@ -52,7 +52,7 @@ def number(dialog: SettingsDialog, path: tuple[str, ...]) -> QDoubleSpinBox:
     return widget
 
 
-def test_every_setting_has_a_row_that_is_shown_to_screen_readers(dialog: SettingsDialog) -> None:
+def test_every_setting_has_accessible_row(dialog: SettingsDialog) -> None:
     settings = [setting for section in sections_of(Settings) for setting in section.settings]
     assert list(dialog.rows) == [setting.path for setting in settings]
     for setting in settings:
@@ -86,9 +86,7 @@ def test_unfinished_input_stays_while_another_setting_changes(dialog: SettingsDi
     assert hours.text() == "22:00"
 
 
-def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
-    dialog: SettingsDialog, live: LiveSettings
-) -> None:
+def test_reset_button_needs_change_and_shows_default(dialog: SettingsDialog, live: LiveSettings) -> None:
     row = dialog.rows[THEME]
     assert row.back.isHidden()
     live.put(THEME, "dark")
@@ -101,7 +99,7 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
 
 
 @pytest.mark.slow
-async def test_an_editor_changes_the_dialog_and_a_problem_is_shown_by_line(
+async def test_external_edit_updates_dialog_and_shows_errors(
     qapp: QApplication, dialog: SettingsDialog, live: LiveSettings
 ) -> None:
     live.watch(live.file.path.with_name("profiles.toml"))
@@ -148,11 +146,11 @@ def test_the_wheel_scrolls_the_page_and_changes_nothing(dialog: SettingsDialog, 
 # The controls of types that the alerts have
 
 
-def made(path: str, chosen: list[Any]) -> tuple[Setting, Any]:
+def made(path: str, changes: list[Any]) -> tuple[Setting, Any]:
     """Make the control of one of the alerts' settings."""
     (section,) = sections_of(_Alerts)
     setting = next(setting for setting in section.settings if setting.path[-1] == path)
-    control = control_for(setting, chosen.append, {"prod": "Production", "dev": "Dev"})
+    control = control_for(setting, changes.append, {"prod": "Production", "dev": "Dev"})
     control.show(setting.default)
     return setting, control
 
@@ -163,41 +161,41 @@ class _Alerts(Struct, frozen=True):
 
 @pytest.mark.usefixtures("qapp")
 def test_set_of_choices_has_checkboxes() -> None:
-    chosen: list[Any] = []
-    _setting, control = made("kinds", chosen)
+    changes: list[Any] = []
+    _setting, control = made("kinds", changes)
     first = control.widget.findChildren(QCheckBox)[0]
     assert first.text() == "Incidents"
     control.widget.show()
     user.scroll_and_click(first)
-    assert chosen == [ALL_KINDS - {"incident"}]
+    assert changes == [ALL_KINDS - {"incident"}]
 
 
 @pytest.mark.usefixtures("qapp")
-def test_text_is_reported_when_editing_ends_and_only_if_it_changed() -> None:
-    chosen: list[Any] = []
-    _setting, control = made("quiet_hours", chosen)
+def test_changed_text_is_reported_when_editing_ends() -> None:
+    changes: list[Any] = []
+    _setting, control = made("quiet_hours", changes)
     assert isinstance(control.widget, QLineEdit)
     QTest.keyClick(control.widget, Qt.Key.Key_Return)
     QTest.keyClicks(control.widget, "22:00-07:00")
-    assert not chosen
+    assert not changes
     QTest.keyClick(control.widget, Qt.Key.Key_Return)
-    assert chosen == ["22:00-07:00"]
+    assert changes == ["22:00-07:00"]
 
 
 @pytest.mark.usefixtures("qapp")
 def test_a_table_gets_names_with_a_value_each() -> None:
-    chosen: list[Any] = []
-    _setting, control = made("clusters", chosen)
+    changes: list[Any] = []
+    _setting, control = made("clusters", changes)
     (add,) = control.widget.findChildren(QComboBox)
     assert [add.itemText(index) for index in range(add.count())] == ["Add…", "Production", "Dev"]
     control.widget.show()
     QTest.keyClick(add, Qt.Key.Key_Down)
-    assert chosen == [{"prod": frozenset()}]
-    control.show(chosen[-1])
+    assert changes == [{"prod": frozenset()}]
+    control.show(changes[-1])
     user.scroll_and_click(control.widget.findChildren(QCheckBox)[1])
-    assert chosen[-1] == {"prod": frozenset({"observer_lost"})}
+    assert changes[-1] == {"prod": frozenset({"observer_lost"})}
     user.scroll_and_click(control.widget.findChildren(QPushButton)[0])
-    assert chosen[-1] == {}
+    assert changes[-1] == {}
 
 
 @pytest.mark.slow

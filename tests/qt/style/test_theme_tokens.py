@@ -1,4 +1,4 @@
-"""Colours and font sizes are design tokens: no other module has its own."""
+"""Colours and font sizes are defined only in the design tokens."""
 
 import re
 from pathlib import Path
@@ -23,14 +23,14 @@ def hard_coded(source: str) -> list[str]:
     return [f"{number}: {line.strip()}" for number, line in enumerate(source.splitlines(), 1) if NAMED.search(line)]
 
 
-def test_colours_and_font_sizes_are_hard_coded_in_the_design_tokens_only() -> None:
-    found = {
+def test_no_hard_coded_colours_or_font_sizes() -> None:
+    violations = {
         path.relative_to(QT).as_posix(): lines
         for path in QT.rglob("*.py")
         if (lines := hard_coded(path.read_text(encoding="utf-8")))
     }
-    assert {file: lines for file, lines in found.items() if file not in TOKENS} == {}
-    assert found.keys() == TOKENS, "these do name colours, so the search does not see every file"
+    assert {file: lines for file, lines in violations.items() if file not in TOKENS} == {}
+    assert violations.keys() == TOKENS, "these do name colours, so the search does not see every file"
 
 
 @pytest.mark.parametrize(

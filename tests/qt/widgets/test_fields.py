@@ -1,4 +1,4 @@
-"""The controls of dialogs."""
+"""Input controls used in dialogs."""
 
 import pytest
 from PySide6.QtCore import QLocale, Qt
@@ -12,15 +12,15 @@ from tests.tools.gallery.access import unreachable
 
 def test_arrow_keys_reach_the_segments_that_tab_skips(qtbot: QtBot) -> None:
     segments = SegmentedControl({"system": "System", "light": "Light", "dark": "Dark"})
-    chosen = list[str]()
+    choices = list[str]()
     qtbot.addWidget(segments)
-    segments.chosen.connect(chosen.append)
+    segments.chosen.connect(choices.append)
     segments.show_value("system")
     with qtbot.waitActive(segments):
         segments.show()
     for key in (Qt.Key.Key_Right, Qt.Key.Key_Right, Qt.Key.Key_Left):
         QTest.keyClick(segments.focusWidget(), key)
-    assert chosen == ["light", "dark", "light"]
+    assert choices == ["light", "dark", "light"]
     assert unreachable(segments) == []
     segments.buttons["light"].setFocusPolicy(Qt.FocusPolicy.NoFocus)
     assert len(unreachable(segments)) == 3

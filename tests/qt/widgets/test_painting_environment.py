@@ -1,4 +1,4 @@
-"""Production looks different, and the word that says so can be read on whatever colour the user gives it."""
+"""Production environments are highlighted, and the environment label is legible on any custom colour."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -8,12 +8,12 @@ from helios_desktop.qt.widgets.painting import environment_colours, is_productio
 from tests.qt.style.contrast import contrast
 
 
-def test_production_is_known_by_its_prefix_in_any_case() -> None:
+def test_production_prefix_is_case_insensitive() -> None:
     assert list(filter(is_production, ("PROD", "production", "preprod", "Staging"))) == ["PROD", "production"]
 
 
 @given(st.integers(0, 0xFFFFFF))
-def test_the_word_can_be_read_on_any_colour_of_the_users(number: int) -> None:
+def test_label_is_legible_on_any_colour(number: int) -> None:
     ground, ink = environment_colours(f"#{number:06x}")
     assert ground == QColor(f"#{number:06x}")
     assert contrast(ground, ink) >= 4.5

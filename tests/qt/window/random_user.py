@@ -1,4 +1,4 @@
-"""A user who clicks, drags, scrolls and types at random. Qt finds the receiver of each event, as for a person."""
+"""Generate random clicks, drags, scrolls and key presses, which Qt dispatches like real input."""
 
 import asyncio
 import random

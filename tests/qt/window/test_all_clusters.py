@@ -23,11 +23,11 @@ from tests.support.recordings import open_recorder
 
 async def degraded(host: FakeHost, appender: JournalAppender | None = None) -> OpenCluster:
     """Open a cluster that lost a follower."""
-    made = FakeDemoCluster(appender=appender)
-    await made.run(20)
-    await made.fault(Stop(next(node for node in made.cluster.members() if node != made.leader)))
-    await made.run(40)
-    return name(host.open(made.fake), "bank")
+    cluster = FakeDemoCluster(appender=appender)
+    await cluster.run(20)
+    await cluster.fault(Stop(next(node for node in cluster.cluster.members() if node != cluster.leader)))
+    await cluster.run(40)
+    return name(host.open(cluster.fake), "bank")
 
 
 @pytest.mark.slow
@@ -59,14 +59,14 @@ async def test_click_on_a_card_opens_the_cluster(window: MainWindow, host: FakeH
 
 
 @pytest.mark.slow
-async def test_same_command_leads_back(window: MainWindow) -> None:
+async def test_command_toggles_page(window: MainWindow) -> None:
     choose_action(window.commands["clusters.all"])
     choose_action(window.commands["clusters.all"])
     assert window.pages.currentWidget() is window.panels
 
 
 @pytest.mark.slow
-async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
+async def test_incident_list_spans_clusters_and_opens_events(
     window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:
     # Numbers of recorded events do not fit into the `int` of a signal.
@@ -92,7 +92,7 @@ async def test_closed_cluster_loses_its_card(window: MainWindow, host: FakeHost)
 
 
 @pytest.mark.slow
-async def test_ctrl_p_does_not_pause_a_cluster_behind_the_page_with_all_clusters(window: MainWindow) -> None:
+async def test_ctrl_p_does_not_pause_hidden_cluster(window: MainWindow) -> None:
     choose_action(window.commands["clusters.all"])
     press(window, "Ctrl+P")
     choose_action(window.commands["clusters.all"])
@@ -112,7 +112,7 @@ async def test_production_label_is_filled_on_a_card(
 
 
 @pytest.mark.slow
-async def test_dead_cluster_is_amber_and_one_gateway_is_calm(window: MainWindow, host: FakeHost) -> None:
+async def test_dead_cluster_is_amber_single_gateway_is_not(window: MainWindow, host: FakeHost) -> None:
     dead = FakeCluster()
     single = FakeCluster()
     dead.go_live()
@@ -135,13 +135,11 @@ async def test_dead_cluster_is_amber_and_one_gateway_is_calm(window: MainWindow,
     press(menu, "Esc")
     choose_action(window.commands["clusters.all"])
     cards = window.all_clusters.cards
-    assert [cards[opened].property("health") for opened in clusters] == [Health.DEGRADED, Health.HEALTHY]
+    assert [cards[open_cluster].property("health") for open_cluster in clusters] == [Health.DEGRADED, Health.HEALTHY]
     assert next(iter(cards)) is clusters[0]
 
 
-async def test_card_of_a_paused_cluster_shows_the_present_and_leads_to_it(
-    window: MainWindow, host: FakeHost, live: FakeCluster
-) -> None:
+async def test_paused_cluster_card_shows_and_opens_live(window: MainWindow, host: FakeHost, live: FakeCluster) -> None:
     click(window.panels.header.pause)
     live.wait(1)
     live.frame("node2", "error", {"error": "disk full"})

@@ -1,4 +1,4 @@
-"""The banner below the header shows what needs the user, and nothing that the header says already."""
+"""The banner shows problems that need user action, without repeating the header."""
 
 from pathlib import Path
 
@@ -60,7 +60,7 @@ def test_unreachable_node_is_not_repeated_below_the_header(qtbot: QtBot, cluster
     assert banner_of(qtbot, cluster.fake).isHidden()
 
 
-def test_unknown_health_without_any_connection_is_left_to_the_header(qtbot: QtBot, live: FakeCluster) -> None:
+def test_total_disconnect_is_left_to_header(qtbot: QtBot, live: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
         live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + NS)
     live.now_s += 20
@@ -115,7 +115,7 @@ def test_text_does_not_change_from_one_attempt_to_the_next(qtbot: QtBot, cluster
         assert banner.text == text
 
 
-def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: FakeCluster) -> None:
+def test_internal_error_stays_until_dismissed(qtbot: QtBot, live: FakeCluster) -> None:
     banner = banner_of(qtbot, live)
     banner.show_error("The demo cannot start: <b>no free port</b>.")
     live.status("node1")
@@ -126,7 +126,7 @@ def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: 
     assert banner.isHidden()
 
 
-def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, fake: FakeCluster) -> None:
+def test_full_disk_is_shown_with_advice(qtbot: QtBot, fake: FakeCluster) -> None:
     fake.monitor = monitor = RecordingMonitor(fake.monitor.config, lambda: fake.now_ns)
     fake.go_live()
     monitor.status = RecordingStatus(False, "disk full")
@@ -159,7 +159,7 @@ def test_damaged_journal_is_reported_once(qtbot: QtBot, fake: FakeCluster) -> No
         ("http://localhost:8081", "127.0.0.1:7002", "http://localhost:8082"),
     ],
 )
-def test_gateways_are_guessed_from_what_is_known(gateway: str, raft: str, guessed: str) -> None:
+def test_gateway_address_guessing(gateway: str, raft: str, guessed: str) -> None:
     assert guess_gateway(parse_address(gateway), "node-1", NodeState("node-2", address=raft)) == guessed
 
 
@@ -168,9 +168,9 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
     assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
     assert banner.addresses.text() == "http://10.20.0.11:8444, http://10.20.0.11:8445"
     assert offered(banner) == ["Add", "Edit connection…", "Dismiss"]
-    with qtbot.waitSignal(banner.gateways_changed) as added:
+    with qtbot.waitSignal(banner.gateways_changed) as signal:
         click(banner.add)
-    assert added.args == [banner.addresses.text(), ""]
+    assert signal.args == [banner.addresses.text(), ""]
     click(banner.dismiss)
     assert banner.isHidden()
 
@@ -192,7 +192,7 @@ def test_numeric_id_is_not_looked_for_in_the_address() -> None:
     ("phase", "cause", "buttons"),
     [(Phase.BACKOFF, Cause.TOO_MANY_LOGINS, []), (Phase.REJECTED, Cause.TLS, ["Reconnect now", "Log in"])],
 )
-def test_only_what_can_help_is_offered(
+def test_only_relevant_actions_are_offered(
     qtbot: QtBot, cluster: FakeGoCluster, phase: Phase, cause: Cause, buttons: list[str]
 ) -> None:
     cluster.fake.phase(GATEWAYS["node-1"], phase, cause)
@@ -208,7 +208,7 @@ def test_saved_file_can_be_opened_and_has_no_details(qtbot: QtBot, live: FakeClu
 @pytest.mark.parametrize(
     ("addresses", "is_simulated", "asks"), [("a", False, True), ("ab", False, False), ("a", True, False)]
 )
-def test_other_gateways_are_asked_for_only_in_a_real_cluster_after_all_addresses_were_tried(
+def test_gateway_prompt_needs_real_cluster_and_attempts(
     qtbot: QtBot, addresses: str, is_simulated: bool, asks: bool
 ) -> None:
     fake = FakeCluster(*(f"http://{host}:8080" for host in addresses))
@@ -219,7 +219,7 @@ def test_other_gateways_are_asked_for_only_in_a_real_cluster_after_all_addresses
 
 
 @pytest.mark.parametrize(("dead_hosts", "asks"), [("b", True), ("bc", False)])
-def test_addresses_that_never_answered_count_for_one_member_each(qtbot: QtBot, dead_hosts: str, asks: bool) -> None:
+def test_silent_address_counts_as_one_member(qtbot: QtBot, dead_hosts: str, asks: bool) -> None:
     fake = FakeCluster("http://a:8080", *(f"http://{host}:8080" for host in dead_hosts))
     for host in dead_hosts:
         fake.phase(f"{host}:8080", Phase.BACKOFF, Cause.REFUSED)
@@ -228,12 +228,12 @@ def test_addresses_that_never_answered_count_for_one_member_each(qtbot: QtBot, d
     assert banner_of(qtbot, fake).add.isVisible() is asks
 
 
-def test_dismissed_offer_returns_for_a_new_member_and_when_no_member_is_watched(qtbot: QtBot) -> None:
+def test_offer_returns_on_new_or_no_monitored_member(qtbot: QtBot) -> None:
     fake = FakeCluster("http://node1:8080", "http://node2:8080")
     for node, role in (("node1", "Leader"), ("node2", "Follower")):
         fake.phase(f"{node}:8080", Phase.LIVE)
-        own = {"node_id": node, "state": role, "peers": ["node1", "node2", "node3"]}
-        fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | own)
+        status_data = {"node_id": node, "state": role, "peers": ["node1", "node2", "node3"]}
+        fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | status_data)
     banner = banner_of(qtbot, fake)
     assert banner.text == "You see only node1 and node2. Add the gateway of node3:"
     click(banner.dismiss)
@@ -257,17 +257,15 @@ def test_address_of_a_removed_member_is_offered_to_be_dropped(qtbot: QtBot) -> N
         fake.phase(f"{node}:8080", Phase.LIVE)
     for peers in (members, *[members[:2]] * 4):
         for node in peers:
-            own = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "peers": peers}
-            fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | own)
+            status_data = {"node_id": node, "state": "Leader" if node == "node1" else "Follower", "peers": peers}
+            fake.frame(f"{node}:8080", "status", EXAMPLES["status"] | status_data)
         fake.wait(5)
     banner = banner_of(qtbot, fake)
     assert banner.text == "node3 is no longer in the cluster. Helios Desktop still connects to node3:8080."
     assert offered(banner) == ["Remove address", "Edit connection…", "Dismiss"]
 
 
-def test_notice_about_another_cluster_is_dismissed_until_the_members_change_again(
-    qtbot: QtBot, fake: FakeCluster
-) -> None:
+def test_cluster_notice_returns_when_members_change(qtbot: QtBot, fake: FakeCluster) -> None:
     fake.phase("gateway", Phase.LIVE)
     fake.frame("gateway", "status", EXAMPLES["status"])
     banner = banner_of(qtbot, fake)

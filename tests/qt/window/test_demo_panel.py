@@ -1,4 +1,4 @@
-"""Faults of the demo: one click each, for the chosen node. They stay on until the next click."""
+"""The demo panel toggles faults on the selected node."""
 
 from collections.abc import AsyncIterator
 
@@ -21,13 +21,13 @@ def is_on(button: FaultButton) -> bool:
 async def panel(view: ViewContext, live: FakeCluster, demo: FakeDemo) -> AsyncIterator[DemoPanel]:
     """Give the faults of a cluster that is live."""
     tasks = strict_tasks()
-    made = DemoPanel(view, tasks)
+    demo_panel = DemoPanel(view, tasks)
     show(view, live.monitor, demo)
-    made.resize(400, 800)
-    made.show()
-    yield made
+    demo_panel.resize(400, 800)
+    demo_panel.show()
+    yield demo_panel
     await tasks.close()
-    made.deleteLater()
+    demo_panel.deleteLater()
 
 
 async def test_fault_stays_on_for_its_node_and_shows_for_how_long(

@@ -1,4 +1,4 @@
-"""The timeline can take the place of the graphs, and gets back the rows that a notice took."""
+"""The timeline can expand over the graphs, and regains its rows when a notice closes."""
 
 import re
 from pathlib import Path
@@ -39,7 +39,7 @@ def painted_rows(window: MainWindow) -> str:
     rows = window.panels.timeline.rows
     with listening(window) as texts:
         rows.grab()
-    return "|".join(written.text for written in texts)
+    return "|".join(painted_text.text for painted_text in texts)
 
 
 @pytest.mark.parametrize("size", [(1366, 700), (2560, 1440)])
@@ -59,7 +59,7 @@ async def test_key_enlarges_and_escape_restores(window: MainWindow, size: tuple[
     assert (panels.timeline.size(), panels.charts.size(), painted_rows(window)) == before
 
 
-async def test_rows_have_node_and_type_and_only_messages_have_milliseconds(window: MainWindow) -> None:
+async def test_rows_show_node_type_and_time_precision(window: MainWindow) -> None:
     user.press(window, "Ctrl+T")
     await settle(window)
     assert re.search(r":\d\d\.\d{3}\|node2\|snapshot\|", painted_rows(window))
@@ -99,7 +99,7 @@ async def test_enlarging_keeps_the_selection_and_the_side_panel(window: MainWind
         assert panels.side.isVisible()
 
 
-async def test_range_to_save_follows_the_present_without_graphs(window: MainWindow, recorded: FakeCluster) -> None:
+async def test_save_range_follows_live_without_graphs(window: MainWindow, recorded: FakeCluster) -> None:
     user.press(window, "Ctrl+T")
     await settle(window)
     recorded.wait(30)
@@ -107,7 +107,7 @@ async def test_range_to_save_follows_the_present_without_graphs(window: MainWind
     assert window.panels.charts.visible_ns()[1] >= window.view.end_ns
 
 
-async def test_notice_of_a_saved_file_goes_unless_it_is_pointed_at(window: MainWindow) -> None:
+async def test_saved_notice_expires_unless_hovered(window: MainWindow) -> None:
     banner = window.panels.banner
     rows = window.panels.timeline.rows
     height = rows.height()

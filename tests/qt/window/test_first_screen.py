@@ -1,4 +1,4 @@
-"""What a user sees and hears: nothing is cut, the latency has the room, and a recording says what happened."""
+"""The first screen: clipping, latency graph size, screen reader announcements and recording summaries."""
 
 from collections.abc import Iterator
 from itertools import combinations, product
@@ -47,8 +47,8 @@ def flaws(part: QWidget) -> Iterator[str]:
     labels = [label for label in part.findChildren(QLabel) if label.isVisible() and label.text()]
     places = {label: QRect(label.mapTo(part, QPoint()), label.size()) for label in labels}
     for label, place in places.items():
-        needed = label.fontMetrics().size(0, label.text())
-        is_narrow = label.width() < needed.width() - 1 and not (label.wordWrap() or isinstance(label, ElidedLabel))
+        text_size = label.fontMetrics().size(0, label.text())
+        is_narrow = label.width() < text_size.width() - 1 and not (label.wordWrap() or isinstance(label, ElidedLabel))
         if is_narrow or label.height() < label.fontMetrics().height() or not part.rect().contains(place):
             yield f"cut: {label.text()}"
     yield from (f"{a.text()} covers {b.text()}" for a, b in combinations(labels, 2) if places[a].intersects(places[b]))
@@ -103,7 +103,7 @@ async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: in
 
 
 @pytest.mark.slow
-async def test_cards_have_the_guides_values_and_the_latency_has_the_room(window: MainWindow) -> None:
+async def test_card_values_and_latency_graph_size(window: MainWindow) -> None:
     window.resize(1_280, 800)
     show(window.view, cluster_of(3, 482).monitor)
     settle(window)
@@ -128,23 +128,25 @@ async def test_a_change_is_announced_once(
 ) -> None:
     run(live, 10)
     show(window.view, live.monitor)
-    said: list[str] = []
+    announcements: list[str] = []
     monkeypatch.setattr(
-        accessibility, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
+        accessibility, "QAccessible", Mock(updateAccessibility=lambda event: announcements.append(event.message()))
     )
     window.panels.banner.confirm("3 rows were saved.")
     for _second in range(3):
         run(live, 1)
         window.throttle.refresh()
-    assert said == ["3 rows were saved."]
+    assert announcements == ["3 rows were saved."]
     for node in ("node2", "node1", "node3"):
         live.status(node, leader="node2", term=9, commit=10**6)
     window.throttle.refresh()
     window.throttle.refresh()
-    assert ["node2 is leader" in text for text in said] == [False, True]
+    assert ["node2 is leader" in text for text in announcements] == [False, True]
     user.press(window, "Ctrl+P")
     await arrived(window)
-    assert [text.partition(".")[0] for text in said[2:]] == ["The cluster was healthy"], "but not that it was loading"
+    assert [text.partition(".")[0] for text in announcements[2:]] == ["The cluster was healthy"], (
+        "but not that it was loading"
+    )
 
 
 @pytest.mark.slow
@@ -156,7 +158,7 @@ async def test_a_change_is_announced_once(
         ("elections", "Leadership was unstable (4 elections)"),
     ],
 )
-async def test_recording_opens_whole_and_a_click_selects_a_time(
+async def test_recording_opens_in_full_and_click_selects_time(
     window: MainWindow, tmp_path: Path, mood: Mood, headline: str
 ) -> None:
     await record_days(tmp_path / "night", 1_700_000_000, 90, lambda _second: mood)
@@ -191,7 +193,7 @@ async def test_recording_opens_whole_and_a_click_selects_a_time(
         ("status", {"sky": "blue"}, "node_id"),
     ],
 )
-async def test_count_of_messages_not_understood_leads_to_one_and_its_reason(
+async def test_unrecognized_count_opens_message_and_reason(
     window: MainWindow, live: FakeCluster, message_type: str, data: object, reason: str
 ) -> None:
     live.frame("node1", message_type, data)
@@ -208,13 +210,13 @@ async def test_count_of_messages_not_understood_leads_to_one_and_its_reason(
 async def test_failed_login_is_announced(
     window: MainWindow, fake: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    said: list[str] = []
+    announcements: list[str] = []
     monkeypatch.setattr(
-        accessibility, "QAccessible", Mock(updateAccessibility=lambda event: said.append(event.message()))
+        accessibility, "QAccessible", Mock(updateAccessibility=lambda event: announcements.append(event.message()))
     )
     fake.phase("node1", Phase.CONNECTING)
     show(window.view, fake.monitor)
     window.throttle.refresh()
     fake.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     window.throttle.refresh()
-    assert sum("Login failed" in text for text in said) == 1
+    assert sum("Login failed" in text for text in announcements) == 1

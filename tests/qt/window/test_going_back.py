@@ -1,4 +1,4 @@
-"""Esc returns from everything that the user has opened, and no mistake in painting ends the program."""
+"""Esc closes any view that the user has opened, and paint errors do not crash the app."""
 
 from unittest import mock
 
@@ -62,9 +62,7 @@ async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, re
 
 
 @pytest.mark.slow
-async def test_double_click_ends_the_range_of_the_timeline_beside_an_incident(
-    window: MainWindow, recorded: FakeCluster
-) -> None:
+async def test_double_click_clears_range_with_incident_open(window: MainWindow, recorded: FakeCluster) -> None:
     charts = window.panels.charts
     (incident,) = recorded.monitor.state.open_incidents
     charts.range.select(START_S, recorded.now_s)
@@ -77,9 +75,7 @@ async def test_double_click_ends_the_range_of_the_timeline_beside_an_incident(
 
 
 @pytest.mark.slow
-async def test_click_inside_a_fault_selects_its_row_and_not_the_nearest(
-    window: MainWindow, recorded: FakeCluster
-) -> None:
+async def test_click_in_fault_selects_its_row(window: MainWindow, recorded: FakeCluster) -> None:
     rows = window.panels.timeline.rows
     click_time(window, recorded.now_s - 3)
     await until(lambda: rows.current)
@@ -92,7 +88,7 @@ async def test_click_inside_a_fault_selects_its_row_and_not_the_nearest(
 
 
 @pytest.mark.slow
-async def test_incident_that_was_still_loading_does_not_open_after_going_live(window: MainWindow) -> None:
+async def test_going_live_cancels_loading_incident(window: MainWindow) -> None:
     window.view.navigator.open_incident(incident_of(cause="stopped", nodes=("node1",), since_ns=1))
     user.press(window, "Ctrl+L")
     await window.view.navigator._tasks.wait()
@@ -107,7 +103,7 @@ async def test_cards_stay_at_the_start_of_the_recording(window: MainWindow) -> N
 
 
 @pytest.mark.slow
-async def test_opened_row_leaves_the_range_of_the_timeline_alone(window: MainWindow, recorded: FakeCluster) -> None:
+async def test_opening_row_keeps_timeline_range(window: MainWindow, recorded: FakeCluster) -> None:
     row = next(row for row in window.panels.timeline.page.rows if row.fault)
     assert row.incident is not None
     window.panels.charts.range.select(recorded.now_s - 3, recorded.now_s)
@@ -135,7 +131,7 @@ async def test_window_survives_an_error_while_painting(window: MainWindow, qtbot
 
 
 @given(st.floats(-1e12, 1e12), st.floats(0, 1e12), st.integers(1, 10**7))
-def test_any_range_is_moved_into_the_limits(start_s: float, length_s: float, room_s: int) -> None:
+def test_range_is_clamped(start_s: float, length_s: float, room_s: int) -> None:
     first_s, last_s = bounded((start_s, start_s + length_s), (START_S, START_S + room_s))
     assert START_S <= first_s < last_s <= START_S + room_s + 0.001
     assert last_s - first_s == pytest.approx(max(MIN_RANGE_S, min(length_s, room_s)), abs=0.01)

@@ -1,4 +1,4 @@
-"""One request shows an incident: open, over, from an earlier run, in an opened recording, or without a recording."""
+"""Opening an incident: ongoing, resolved, from an earlier run, in a recording, or without a recording."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -36,18 +36,18 @@ async def window(hidden_window: MainWindow) -> AsyncIterator[MainWindow]:
 
 async def cut_off(path: Path | None) -> tuple[FakeDemoCluster, Incident]:
     """Return a cluster whose leader has been partitioned for half a minute, and the open incident."""
-    made = FakeDemoCluster(appender=None if path is None else await open_recorder(path))
-    await made.run(15)
-    await made.fault(Partition((made.leader,)))
-    await made.run(30)
-    (incident,) = made.fake.monitor.state.open_incidents
-    return made, incident
+    cluster = FakeDemoCluster(appender=None if path is None else await open_recorder(path))
+    await cluster.run(15)
+    await cluster.fault(Partition((cluster.leader,)))
+    await cluster.run(30)
+    (incident,) = cluster.fake.monitor.state.open_incidents
+    return cluster, incident
 
 
-async def heal(made: FakeDemoCluster, seconds: int = 70) -> None:
-    await made.fault(Heal())
-    await made.run(seconds)
-    assert not made.fake.monitor.state.open_incidents
+async def heal(cluster: FakeDemoCluster, seconds: int = 70) -> None:
+    await cluster.fault(Heal())
+    await cluster.run(seconds)
+    assert not cluster.fake.monitor.state.open_incidents
 
 
 def close_title(window: MainWindow) -> str:
@@ -63,19 +63,21 @@ async def visit(window: MainWindow, incident: Incident) -> None:
 
 
 @pytest.fixture
-async def past(window: MainWindow, tmp_path: Path) -> FakeDemoCluster:
+async def healed_cluster(window: MainWindow, tmp_path: Path) -> FakeDemoCluster:
     """Show a partition that is over. The request has its first version, as an alert does."""
-    made, incident = await cut_off(tmp_path / "demo.journal")
-    await heal(made)
-    await written(made.fake)
-    show(window.view, made.fake.monitor)
+    cluster, incident = await cut_off(tmp_path / "demo.journal")
+    await heal(cluster)
+    await written(cluster.fake)
+    show(window.view, cluster.fake.monitor)
     window.panels.charts.shown.choose(["lag"])
     await window.panels.charts.tasks.wait()
     await visit(window, incident)
-    return made
+    return cluster
 
 
-async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWindow, past: FakeDemoCluster) -> None:
+async def test_past_incident_shows_its_worst_moment_until_escape(
+    window: MainWindow, healed_cluster: FakeDemoCluster
+) -> None:
     panels = window.panels
     description = window.view.description
     assert description is not None
@@ -93,16 +95,16 @@ async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWin
     panels.why.copy_text()
     assert QGuiApplication.clipboard().text().startswith(description.title)
 
-    await past.fault(Stop(past.leader))
-    await past.run(20)
-    past.fake.now_s += 2
+    await healed_cluster.fault(Stop(healed_cluster.leader))
+    await healed_cluster.run(20)
+    healed_cluster.fake.now_s += 2
     window.throttle.refresh()
-    assert header.live.text() == f"Now: {past.fake.monitor.state.health.headline}" != "Now: Healthy"
+    assert header.live.text() == f"Now: {healed_cluster.fake.monitor.state.health.headline}" != "Now: Healthy"
     assert header.time.text().startswith("as it was at")
     assert window.view.description == description
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
-    assert window.view.source is past.fake.monitor
+    assert window.view.source is healed_cluster.fake.monitor
     assert window.view.incident is None
     assert window.view.is_present is True
     assert panels.side.isVisible() is False
@@ -111,8 +113,8 @@ async def test_past_incident_shows_its_worst_moment_until_escape(window: MainWin
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("past")
-async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window: MainWindow) -> None:
+@pytest.mark.usefixtures("healed_cluster")
+async def test_closing_panel_keeps_time_and_why_reopens_it(window: MainWindow) -> None:
     incident = window.view.incident
     at_ns = window.view.navigator.selected_ns
     click(window.panels.side.close_)
@@ -124,7 +126,7 @@ async def test_closing_the_panel_keeps_the_time_and_why_explains_it_again(window
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("past")
+@pytest.mark.usefixtures("healed_cluster")
 async def test_search_leads_to_the_incident(window: MainWindow) -> None:
     incident = window.view.incident
     assert incident is not None
@@ -139,8 +141,8 @@ async def test_search_leads_to_the_incident(window: MainWindow) -> None:
 
 @pytest.mark.slow
 async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) -> None:
-    made, incident = await cut_off(None)
-    show(window.view, made.fake.monitor)
+    cluster, incident = await cut_off(None)
+    show(window.view, cluster.fake.monitor)
     window.view.navigator.pause()
     window.view.navigator.open_incident(incident)
     view = window.view
@@ -150,7 +152,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert panels.charts.range.selected is None
     assert close_title(window) == "Close the incident"
     assert panels.side.title.text() == view.health.headline
-    await heal(made)
+    await heal(cluster)
     window.throttle.refresh()
     assert view.is_present
     assert "was partitioned" in panels.why.text.plain_text
@@ -170,10 +172,10 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
 async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: MainWindow, tmp_path: Path) -> None:
     path = tmp_path / "demo.journal"
     later_s = START_S + 6 * 3_600 + 200
-    made, incident = await cut_off(path)
-    await made.fault(Heal())
-    await made.run(25)
-    await made.fake.monitor.close_recording()
+    cluster, incident = await cut_off(path)
+    await cluster.fault(Heal())
+    await cluster.run(25)
+    await cluster.fake.monitor.close_recording()
     later = FakeCluster(start_s=later_s, appender=await open_recorder(path, later_s))
     later.go_live()
     await written(later)
@@ -181,18 +183,18 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: Mai
     await visit(window, incident)
     assert "was partitioned" in window.panels.header.headline.text
     # Its range reaches into the time without a recording, in which no member may be drawn as leader.
-    await until(lambda: window.view.now_ns <= made.fake.now_ns < window.panels.charts.scale.until_ns)
+    await until(lambda: window.view.now_ns <= cluster.fake.now_ns < window.panels.charts.scale.until_ns)
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
 
 
 @pytest.mark.slow
-async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
+async def test_recording_omits_live_state_and_survives_escape(
     window: MainWindow, tmp_path: Path, live: FakeCluster
 ) -> None:
-    made, incident = await cut_off(tmp_path / "other.journal")
-    await made.fake.monitor.close_recording()
+    cluster, incident = await cut_off(tmp_path / "other.journal")
+    await cluster.fake.monitor.close_recording()
     show(window.view, live.monitor)
-    replay = await open_replay(tmp_path / "other.journal", made.fake.monitor.config)
+    replay = await open_replay(tmp_path / "other.journal", cluster.fake.monitor.config)
     window.view.navigator.open_file(replay)
     await visit(window, incident)
     header = window.panels.header
@@ -209,7 +211,7 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
 
 
 @pytest.mark.slow
-@pytest.mark.usefixtures("past")
+@pytest.mark.usefixtures("healed_cluster")
 async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: FakeCluster) -> None:
     before = window.view.live
     assert before is not None
@@ -220,40 +222,42 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
 
 
 @pytest.mark.slow
-async def test_new_incident_is_counted_while_a_past_one_is_shown(window: MainWindow, past: FakeDemoCluster) -> None:
+async def test_new_incident_is_counted_while_a_past_one_is_shown(
+    window: MainWindow, healed_cluster: FakeDemoCluster
+) -> None:
     timeline = window.panels.timeline
     await until(lambda: len(timeline.incidents()) == 1)
-    await past.fault(Stop(past.leader))
-    await past.run(20)
+    await healed_cluster.fault(Stop(healed_cluster.leader))
+    await healed_cluster.run(20)
     await until(lambda: len(timeline.incidents()) == 2)
     assert timeline.header.newer.isVisible() is True
     assert window.view.is_present is False
 
 
 @pytest.mark.slow
-async def test_alert_about_a_fault_that_has_just_ended_leaves_the_page_for_its_worst_moment(window: MainWindow) -> None:
-    made, incident = await cut_off(None)
-    show(window.view, made.fake.monitor)
-    await made.fault(Heal())
-    await made.run(25)
-    (ended,) = made.fake.monitor.state.open_incidents
+async def test_alert_for_ended_fault_opens_worst_moment(window: MainWindow) -> None:
+    cluster, incident = await cut_off(None)
+    show(window.view, cluster.fake.monitor)
+    await cluster.fault(Heal())
+    await cluster.run(25)
+    (ended_incident,) = cluster.fake.monitor.state.open_incidents
     press(window, "Ctrl+Shift+A")
     window.view.navigator.open_incident(incident)
     assert window.view.is_covered is False
-    assert window.view.now_ns == ended.worst_ns
+    assert window.view.now_ns == ended_incident.worst_ns
 
 
 @pytest.mark.slow
-async def test_lasting_incident_ends_the_zoom_and_its_explanation_follows_it(window: MainWindow) -> None:
-    made, incident = await cut_off(None)
-    show(window.view, made.fake.monitor)
+async def test_ongoing_incident_resets_zoom_and_updates(window: MainWindow) -> None:
+    cluster, incident = await cut_off(None)
+    show(window.view, cluster.fake.monitor)
     drawn(window.panels.charts).setFocus()
     press(window, "+, Shift+Left")
     window.view.navigator.open_incident(incident)
     assert window.panels.charts.range.selected is None
     others = QSignalSpy(window.view.incident_changed)
     updates = QSignalSpy(window.view.description_changed)
-    await made.run(5)
+    await cluster.run(5)
     window.throttle.refresh()
     assert others.count() == 0
     assert (updates.count() > 0) is True
@@ -261,7 +265,7 @@ async def test_lasting_incident_ends_the_zoom_and_its_explanation_follows_it(win
 
 @pytest.mark.slow
 async def test_incident_that_the_journal_lacks_is_still_explained(window: MainWindow, recorded: FakeCluster) -> None:
-    _made, incident = await cut_off(None)
+    _cluster, incident = await cut_off(None)
     show(window.view, recorded.monitor)
     await visit(window, incident)
     assert window.view.incident == incident
@@ -270,22 +274,22 @@ async def test_incident_that_the_journal_lacks_is_still_explained(window: MainWi
 
 @pytest.mark.slow
 async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:
-    made, incident = await cut_off(None)
-    show(window.view, made.fake.monitor)
+    cluster, incident = await cut_off(None)
+    show(window.view, cluster.fake.monitor)
     QApplication.processEvents()
     charts = drawn(window.panels.charts)
     QApplication.processEvents()
-    updated = QSignalSpy(charts.updated)
+    spy = QSignalSpy(charts.updated)
     window.view.navigator.open_incident(incident)
     QApplication.sendPostedEvents()
-    assert updated.count() == 1
+    assert spy.count() == 1
     assert [item.graph for item in charts.drawn] == charts.graphs
 
 
 @pytest.mark.slow
-async def test_side_panel_offers_the_graphs_of_an_incident_and_a_click_adds_one(window: MainWindow) -> None:
-    made, _incident = await cut_off(None)
-    show(window.view, made.fake.monitor)
+async def test_side_panel_adds_incident_graph(window: MainWindow) -> None:
+    cluster, _incident = await cut_off(None)
+    show(window.view, cluster.fake.monitor)
     charts = drawn(window.panels.charts)
     text = window.panels.why.text
     choose_action(window.commands["verdict.why"])
@@ -297,9 +301,9 @@ async def test_side_panel_offers_the_graphs_of_an_incident_and_a_click_adds_one(
 
 
 @pytest.mark.slow
-async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWindow) -> None:
-    made, _incident = await cut_off(None)
-    show(window.view, made.fake.monitor)
+async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
+    cluster, _incident = await cut_off(None)
+    show(window.view, cluster.fake.monitor)
     await loaded(window)
     charts = drawn(window.panels.charts)
     assert not charts.drawn[0].style.markers
@@ -311,19 +315,17 @@ async def test_bar_band_and_marks_have_their_words_at_the_pointer(window: MainWi
     bar_y = lane_y(charts, bar.nodes[0])
     (band,) = [band for band in style.bands if band.outage]
     assert style.markers
-    for at_ns, y, words in (
-        (made.fake.now_ns - NS, bar_y, "is partitioned"),
+    for at_ns, y, phrase in (
+        (cluster.fake.now_ns - NS, bar_y, "is partitioned"),
         (band.since_ns, plot_y, band.text),
         *((marker.at_ns, plot_y, marker.text) for marker in style.markers),
     ):
-        assert " ".join(words.split()) in " ".join(tip(charts, place(charts, at_ns / NS, y)).split())
+        assert " ".join(phrase.split()) in " ".join(tip(charts, place(charts, at_ns / NS, y)).split())
     assert "partitioned" not in tip(charts, place(charts, bar.since_ns / NS - 3, bar_y))
 
 
 @pytest.mark.slow
-async def test_report_is_about_the_opened_incident_and_not_about_its_zoom(
-    window: MainWindow, recorded: FakeCluster
-) -> None:
+async def test_report_covers_incident_not_zoom(window: MainWindow, recorded: FakeCluster) -> None:
     show(window.view, recorded.monitor)
     (incident,) = recorded.monitor.state.open_incidents
     window.view.navigator.open_incident(incident, incident.worst_ns)
@@ -339,10 +341,10 @@ async def test_incident_replaces_the_open_node_and_the_selected_event(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
     show(window.view, recorded.monitor)
-    (lost,) = events_of(await written(recorded), "leader_lost")
+    (loss_event,) = events_of(await written(recorded), "leader_lost")
     (incident,) = recorded.monitor.state.open_incidents
     card = window.panels.nodes.cards["node2"]
-    await click_event(window, lost)
+    await click_event(window, loss_event)
     click(card)
     window.view.navigator.open_incident(incident, incident.worst_ns)
     assert window.panels.why.isVisible() is True
@@ -375,9 +377,7 @@ async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, 
 
 
 @pytest.mark.slow
-async def test_opened_incident_ends_while_it_is_shown_and_leads_to_the_next(
-    window: MainWindow, live: FakeCluster
-) -> None:
+async def test_shown_incident_ends_and_links_to_next(window: MainWindow, live: FakeCluster) -> None:
     go_on(live, 30, nodes=("node1", "node2"))
     show(window.view, live.monitor)
     (first,) = live.monitor.state.open_incidents
@@ -394,9 +394,7 @@ async def test_opened_incident_ends_while_it_is_shown_and_leads_to_the_next(
 
 
 @pytest.mark.slow
-async def test_why_is_about_the_headline_also_after_another_incident_was_opened(
-    window: MainWindow, live: FakeCluster
-) -> None:
+async def test_why_explains_headline_after_other_incident(window: MainWindow, live: FakeCluster) -> None:
     go_on(live, 30, nodes=("node1", "node2"))
     show(window.view, live.monitor)
     window.view.navigator.open_incident(live.monitor.state.open_incidents[0])
@@ -406,9 +404,7 @@ async def test_why_is_about_the_headline_also_after_another_incident_was_opened(
 
 
 @pytest.mark.slow
-async def test_open_incident_is_named_once_the_headline_is_about_something_else(
-    window: MainWindow, live: FakeCluster
-) -> None:
+async def test_open_incident_is_named_when_headline_changes(window: MainWindow, live: FakeCluster) -> None:
     go_on(live, 30, nodes=("node1", "node2"))
     show(window.view, live.monitor)
     window.view.navigator.open_incident(live.monitor.state.open_incidents[0])
@@ -419,7 +415,7 @@ async def test_open_incident_is_named_once_the_headline_is_about_something_else(
 
 
 @pytest.mark.slow
-async def test_rise_in_latency_has_a_band_with_words_but_no_bar(window: MainWindow, live: FakeCluster) -> None:
+async def test_latency_spike_has_labelled_band_but_no_bar(window: MainWindow, live: FakeCluster) -> None:
     for average_ms in (2, 2, 2, 2, 90, 90, 2):
         go_on(live, 5)
         stats = {"count": 9, "avg_value_ms": average_ms, "min_value_ms": 1, "max_value_ms": 99}

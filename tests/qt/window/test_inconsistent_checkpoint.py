@@ -12,9 +12,9 @@ from tests.support.fakes import show
 @pytest.mark.parametrize("source", SOURCES)
 async def test_window_shows_a_mutated_checkpoint(source: str, window: MainWindow) -> None:
     state = real(source)[1]
-    for change, stored in mutated(state, numbers=False):
+    for change, checkpoint in mutated(state, numbers=False):
         # Reports are many, and the fold reads all of them.
-        if "/report/" not in change and "/memory/" not in change and (monitor := relayed(state, stored)).is_relayed:
+        if "/report/" not in change and "/memory/" not in change and (monitor := relayed(state, checkpoint)).is_relayed:
             show(window.view, monitor)
             window.throttle.refresh()
             window.grab()

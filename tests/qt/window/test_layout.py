@@ -1,4 +1,4 @@
-"""How the height of the window is shared, and that it comes back where it was."""
+"""Allocation of window space between the panels, and layout restoration."""
 
 import pytest
 from hypothesis import given
@@ -32,19 +32,19 @@ pytestmark = pytest.mark.usefixtures("qapp")  # the measures follow the applicat
 
 
 @given(st.integers(0, 2_000), st.integers(0, 6), st.sampled_from([1_280, 1_920, 2_560]))
-def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, width: int) -> None:
+def test_parts_get_minimum_height_or_are_hidden(available_px: int, graphs: int, width: int) -> None:
     dimensions = dimensions_for(width)
-    heights = share_height(room, graphs, dimensions)
+    heights = share_height(available_px, graphs, dimensions)
     assert 0 <= heights.graphs <= graphs
     if heights.graphs:
         assert heights.graph >= MIN_GRAPH_PX
-        assert room - graphs_px(*heights) >= MIN_ROWS * dimensions.row
-    fitted = fit_graphs(room, graphs)
-    assert not fitted.graphs or (fitted.graph >= MIN_GRAPH_PX and graphs_px(*fitted) <= room)
+        assert available_px - graphs_px(*heights) >= MIN_ROWS * dimensions.row
+    layout = fit_graphs(available_px, graphs)
+    assert not layout.graphs or (layout.graph >= MIN_GRAPH_PX and graphs_px(*layout) <= available_px)
 
 
 @pytest.mark.slow
-async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApplication) -> None:
+async def test_layout_settles_with_many_nodes_in_small_window(qapp: QApplication) -> None:
     async with staged(qapp, STATES["nine"], DARK, (960, 540)) as stage:  # it waits until nothing is painted any more
         assert len(stage.window.panels.nodes.cards) == 9
 
@@ -102,9 +102,7 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("height", "counts"), [(640, [0, 3, 0]), (700, [3, 0, 3])])
-async def test_lane_per_node_follows_the_height_until_the_user_chooses(
-    watching: MainWindow, height: int, counts: list[int]
-) -> None:
+async def test_node_lanes_follow_height_until_overridden(watching: MainWindow, height: int, counts: list[int]) -> None:
     watching.resize(1_366, height)
     charts = watching.panels.charts
     action = watching.commands["graphs.lanes"]
@@ -119,7 +117,7 @@ async def test_lane_per_node_follows_the_height_until_the_user_chooses(
 
 
 @pytest.mark.slow
-async def test_list_of_graphs_has_room_only_with_metrics_and_gives_way(watching: MainWindow, live: FakeCluster) -> None:
+async def test_graph_list_needs_metrics_and_space(watching: MainWindow, live: FakeCluster) -> None:
     panels = watching.panels
     watching.resize(1_280, 800)
     QApplication.sendPostedEvents()
@@ -178,7 +176,7 @@ async def test_side_panel_takes_at_most_a_third_by_default(watching: MainWindow,
     assert watching.panels.side.width() == side_px
 
 
-def test_second_graph_is_left_out_before_the_latency_gets_small() -> None:
+def test_second_graph_hides_before_latency_shrinks() -> None:
     assert fit_graphs(graphs_px(1, FIRST_GRAPH_PX), 2) == (1, FIRST_GRAPH_PX)
     assert fit_graphs(graphs_px(1, MIN_GRAPH_PX), 2) == (1, MIN_GRAPH_PX)
 

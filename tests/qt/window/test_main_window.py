@@ -65,7 +65,7 @@ async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host
 
 
 @pytest.mark.slow
-async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
+async def test_saved_clusters_prompt_for_missing_password(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Secrets, "is_persistent", True)
@@ -95,16 +95,14 @@ async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow,
     assert action.text() == "R&&D\ta.example.com:443 + 2"
 
 
-async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
-    window: MainWindow, host: FakeHost
-) -> None:
+async def test_saved_cluster_keeps_focus_on_file_change(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     report_saved_clusters(host)
-    chosen = window.start_page.saved_clusters[0]
-    await until(chosen.isVisible)
-    chosen.setFocus()
+    saved_row = window.start_page.saved_clusters[0]
+    await until(saved_row.isVisible)
+    saved_row.setFocus()
     report_saved_clusters(host)
-    assert window.focusWidget() is chosen is window.start_page.saved_clusters[0]
+    assert window.focusWidget() is saved_row is window.start_page.saved_clusters[0]
 
 
 async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost) -> None:
@@ -181,9 +179,7 @@ async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, ho
 
 
 @pytest.mark.slow
-async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_in(
-    watching: MainWindow, live: FakeCluster, host: FakeHost
-) -> None:
+async def test_refused_login_reopens_prefilled_dialog(watching: MainWindow, live: FakeCluster, host: FakeHost) -> None:
     live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     await until(watching.panels.banner.isVisible)
     click(watching.panels.banner.sign_in)
@@ -195,7 +191,7 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
 
 
 @pytest.mark.slow
-async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost) -> None:
+async def test_added_gateways_are_monitored_and_saved(window: MainWindow, host: FakeHost) -> None:
     fake = follower()
     fake.monitor.config = replace(fake.monitor.config, allows_plain_text=True)
     window.view.navigator.show(host.open(fake))
@@ -215,7 +211,7 @@ async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow,
 
 
 @pytest.mark.slow
-async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: FakeCluster) -> None:
+async def test_throttle_draws_new_messages(watching: MainWindow, live: FakeCluster) -> None:
     assert watching.windowTitle() == "Demo [DEMO] · Helios"
     live.status("node2", leader="node2", term=5)
     live.status("node3", leader="node2", term=5)
@@ -223,7 +219,7 @@ async def test_new_messages_are_drawn_by_the_pacer(watching: MainWindow, live: F
 
 
 @pytest.mark.slow
-async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, live: FakeCluster) -> None:
+async def test_banner_appears_automatically_and_reconnects(watching: MainWindow, live: FakeCluster) -> None:
     for node in ("node1", "node2", "node3"):
         live.phase(node, Phase.BACKOFF, Cause.REFUSED, attempt=1, retry_at_ns=live.now_ns + 5)
     live.now_s += 30
@@ -245,7 +241,7 @@ async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live:
 
 
 @pytest.mark.slow
-async def test_the_demo_panel_is_there_for_our_own_gateway_only(
+async def test_demo_panel_needs_own_gateway(
     watching: MainWindow, live: FakeCluster, host: FakeHost, demo: FakeDemo
 ) -> None:
     assert not watching.panels.demo.isVisible()
@@ -283,7 +279,7 @@ def stop_all(live: FakeCluster) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("held", ["timeline", "messages", "graphs"])
-async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, live: FakeCluster, held: str) -> None:
+async def test_live_state_is_always_visible(watching: MainWindow, live: FakeCluster, held: str) -> None:
     panels = watching.panels
     timeline = watching.panels.timeline
     for number in range(40):
@@ -317,7 +313,7 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
 
 
 @pytest.mark.slow
-async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: FakeCluster) -> None:
+async def test_pause_shows_current_health_colour(watching: MainWindow, live: FakeCluster) -> None:
     header = watching.panels.header
     click(header.pause)
     await arrived(watching)
@@ -329,7 +325,7 @@ async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow
 
 
 @pytest.mark.slow
-async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWindow) -> None:
+async def test_focused_control_receives_space(watching: MainWindow) -> None:
     card = watching.panels.nodes.cards["node2"]
     card.setFocus()
     QTest.keyClick(card, Qt.Key.Key_Space)
@@ -349,7 +345,7 @@ async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> 
 
 
 @pytest.mark.slow
-async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: MainWindow) -> None:
+async def test_simulated_cluster_by_url_is_marked_demo(window: MainWindow) -> None:
     fake = FakeCluster(environment="")
     fake.go_live()
     show(window.view, fake.monitor)
@@ -379,18 +375,16 @@ async def test_theme_is_saved_and_applied_to_all_widgets(
 async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host: FakeHost) -> None:
     click(watching.panels.header.pause)
     choose_action(watching.commands["times.local"])
-    paused = watching.panels.header.time
-    assert "UTC+" in paused.toolTip() or "UTC-" in paused.toolTip()
+    time_label = watching.panels.header.time
+    assert "UTC+" in time_label.toolTip() or "UTC-" in time_label.toolTip()
     assert host.settings.current.window.times == "local"
     host.settings.put(("window", "times"), "utc")
-    assert "2023-11-14 22:13:20.000 UTC" in paused.toolTip()
-    assert "UTC+" not in paused.toolTip()
+    assert "2023-11-14 22:13:20.000 UTC" in time_label.toolTip()
+    assert "UTC+" not in time_label.toolTip()
 
 
 @pytest.mark.slow
-async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
-    window: MainWindow, host: FakeHost, live: FakeCluster
-) -> None:
+async def test_settings_error_shows_line_until_fixed(window: MainWindow, host: FakeHost, live: FakeCluster) -> None:
     host.settings.put(("window", "times"), "local")
     text = host.settings.file.path.read_text("utf-8")
     host.settings.file.path.write_text("[window]\nthme = 1\ntims = 2\n", "utf-8")
@@ -404,7 +398,7 @@ async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
 
 
 @pytest.mark.slow
-async def test_window_follows_the_files_of_settings_and_saved_clusters(watching: MainWindow, host: FakeHost) -> None:
+async def test_settings_and_saved_clusters_are_reloaded(watching: MainWindow, host: FakeHost) -> None:
     choose_action(watching.commands["settings.show"])
     settings = watching.settings_controller.dialog
     assert settings is not None
@@ -425,22 +419,22 @@ async def test_first_window_and_dialogs_fit_on_a_small_screen(
     async with main_window(host, qapp, settings) as window:
         window.show()
         press(window, "Ctrl+/")
-        for shown in (window, *window.findChildren(QDialog)):
-            assert shown.width() < 1024, shown
-            assert shown.height() + qapp.style().pixelMetric(QStyle.PixelMetric.PM_TitleBarHeight) <= 600, shown
+        for widget in (window, *window.findChildren(QDialog)):
+            assert widget.width() < 1024, widget
+            assert widget.height() + qapp.style().pixelMetric(QStyle.PixelMetric.PM_TitleBarHeight) <= 600, widget
 
 
 # Keyboard and screen readers
 
 
 @pytest.mark.slow
-async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
+async def test_controls_are_named_and_keyboard_accessible(
     watching: MainWindow, live: FakeCluster, host: FakeHost, demo: FakeDemo
 ) -> None:
     show(watching.view, live.monitor, demo)
     assert nameless(watching) == []
-    own = (watching.panels.timeline.header, watching.panels.demo, watching.panels.header)
-    for panel in own:
+    panels = (watching.panels.timeline.header, watching.panels.demo, watching.panels.header)
+    for panel in panels:
         for button in filter(QAbstractButton.isEnabled, panel.findChildren(QAbstractButton)):
             assert button.focusPolicy() & Qt.FocusPolicy.TabFocus, button.text()
 
@@ -468,7 +462,7 @@ async def test_menus_have_entries_with_unique_mnemonics(watching: MainWindow) ->
 
 
 @pytest.mark.slow
-async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
+async def test_palette_lists_actions_nodes_and_profiles(
     watching: MainWindow, host: FakeHost, live: FakeCluster, settings: QSettings
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
@@ -478,8 +472,10 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     palette = watching.command_controller.palette
     rows = (palette.model.entry(row) for row in range(palette.model.rowCount()))
     entries = [entry for entry in rows if entry is not None]
-    offered = {entry.id for entry in entries}
-    assert offered > {"node.node1", "cluster.saved.p1"} | {action.id for action in watching.commands} - {"palette.open"}
+    entry_ids = {entry.id for entry in entries}
+    assert entry_ids > {"node.node1", "cluster.saved.p1"} | {action.id for action in watching.commands} - {
+        "palette.open"
+    }
     assert entries[0].id == "view.hold"  # what Enter by chance would do
     assert next(entry.keys for entry in entries if entry.id == "view.live") == shown_keys("Ctrl+L")
     QTest.keyClicks(palette.field, "node2")
@@ -498,7 +494,7 @@ async def test_ctrl_slash_shows_the_shortcuts(window: MainWindow) -> None:
 # The end
 
 
-async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow) -> None:
+async def test_close_hides_window_and_allows_exit(window: MainWindow) -> None:
     waiter = asyncio.create_task(window.wait_closed())
     assert window.close(), "a refusal would cancel a logout"
     assert not window.isVisible()
@@ -530,14 +526,14 @@ async def test_deleted_window_leaks_nothing(
     async with main_window(host, qapp, settings) as window:
         window.show()
         show(window.view, live.monitor)
-    gone = weakref.ref(window)
+    window_ref = weakref.ref(window)
     del window
     await asyncio.sleep(0)
     live.status("node1")  # the window no longer listens
 
     def is_gone() -> bool:
         gc.collect()
-        return gone() is None
+        return window_ref() is None
 
     await until(is_gone)
 
@@ -551,27 +547,27 @@ async def test_search_for_report_lists_the_incident_report_first(watching: MainW
 async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow) -> None:
     palette = watching.command_controller.palette
     palette.open()
-    for title, words in {
+    for title, synonyms in {
         "Pause": ("pause", "freeze"),
         "Show incidents": ("diff",),
         "Dark": ("dark",),
         "Explain cluster health": ("quorum", "down", "heartbeat", "partition", "split brain"),
         "Next incident": ("election",),
     }.items():
-        for word in words:
+        for word in synonyms:
             palette.field.setText(word)
-            found = next(filter(None, (palette.model.entry(row) for row in range(palette.model.rowCount()))))
-            assert found.title == title, word
+            first_entry = next(filter(None, (palette.model.entry(row) for row in range(palette.model.rowCount()))))
+            assert first_entry.title == title, word
 
 
-async def test_only_about_settings_and_quit_move_to_the_application_menu_of_macos(window: MainWindow) -> None:
+async def test_macos_application_menu_roles(window: MainWindow) -> None:
     roles = {window.commands.title(action): window.commands[action.id].menuRole().name for action in window.commands}
-    moved = {title: role for title, role in roles.items() if role != "NoRole"}
-    assert moved == {"About Helios Desktop": "AboutRole", "Settings…": "PreferencesRole", "Quit": "QuitRole"}
+    special_roles = {title: role for title, role in roles.items() if role != "NoRole"}
+    assert special_roles == {"About Helios Desktop": "AboutRole", "Settings…": "PreferencesRole", "Quit": "QuitRole"}
 
 
 @pytest.mark.slow
-async def test_settings_offer_a_cluster_that_was_saved_since_they_were_open(window: MainWindow, host: FakeHost) -> None:
+async def test_settings_list_newly_saved_cluster(window: MainWindow, host: FakeHost) -> None:
     host.settings.watch(host.saved_clusters.path)
     choose_action(window.commands["settings.show"])
     press(await opened(window, SettingsDialog), "Esc")

@@ -1,4 +1,4 @@
-"""What belongs to one cluster stays there, and the palette and the menus find everything once."""
+"""View state does not leak between clusters, and the palette finds protocol terms."""
 
 import pytest
 
@@ -26,7 +26,7 @@ async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: M
     assert panels.timeline.header.search.text() == ""
 
 
-async def test_palette_finds_the_words_of_the_guide(watching: MainWindow) -> None:
+async def test_palette_finds_protocol_terms(watching: MainWindow) -> None:
     entries = [entry for entry in action_entries(watching.commands) if not entry.disabled_reason]
     titles = Titles([(entry.title, entry.synonyms) for entry in entries])
     for word, action in {

@@ -28,9 +28,9 @@ async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> N
     assert watching.menuBar().isVisible()
     choose_action(watching.commands["help.docs"])
     (docs,) = watching.findChildren(DocsDialog)
-    guide = docs.text.toPlainText()
-    assert guide.startswith("User guide")
-    assert [action.keys for action in watching.commands if action.keys.partition("; ")[0] not in guide] == []
+    page_text = docs.text.toPlainText()
+    assert page_text.startswith("User guide")
+    assert [action.keys for action in watching.commands if action.keys.partition("; ")[0] not in page_text] == []
     docs.text.setSource(docs.text.source().resolved(QUrl("explanation/incidents.md")))
     assert docs.pages.currentItem().text() == "Incidents and alerts"
     choose_action(watching.commands["help.about"])
@@ -38,7 +38,7 @@ async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> N
 
 
 @pytest.mark.slow
-async def test_docs_have_the_groups_of_their_index_and_keys_skip_the_headings(window: MainWindow) -> None:
+async def test_docs_groups_match_index_and_keys_skip_headings(window: MainWindow) -> None:
     choose_action(window.commands["help.docs"])
     (docs,) = window.findChildren(DocsDialog)
     items = [docs.pages.item(row) for row in range(docs.pages.count())]
@@ -58,7 +58,7 @@ async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) ->
 
 
 @pytest.mark.slow
-async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow) -> None:
+async def test_timeline_keeps_user_size(watching: MainWindow) -> None:
     panels = watching.panels
     watching.throttle.refresh()
     graphs_px, lists_px = panels.splitter.sizes()
@@ -71,16 +71,16 @@ async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindo
 
 
 @pytest.mark.slow
-async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWindow) -> None:
+async def test_side_panel_keeps_user_width(watching: MainWindow) -> None:
     side = watching.panels.side
     watching.view.navigator.open_page("inspector")
     await until(side.splitter.handle(1).isVisible)
     before = side.width()
     drag(side.splitter, QPoint(50, 0))
-    chosen = side.width()
+    chosen_width = side.width()
     watching.view.navigator.open_page("demo")
     watching.view.navigator.open_page("inspector")
-    assert side.width() == chosen < before - 40
+    assert side.width() == chosen_width < before - 40
 
 
 @pytest.mark.slow

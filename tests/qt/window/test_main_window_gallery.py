@@ -1,4 +1,4 @@
-"""The gallery has every panel, and finds no fault in the worst states."""
+"""The gallery covers every panel and finds no visual defects in the worst-case states."""
 
 import importlib
 import json
@@ -44,19 +44,21 @@ def kinds_of(base: type[QWidget]) -> Iterator[type[QWidget]]:
 
 async def test_every_panel_and_every_dialog_is_in_the_gallery(hidden_window: MainWindow) -> None:
     load_every_module()
-    shown = {panel.kind for panel in SHOWN}
+    gallery_kinds = {panel.kind for panel in SHOWN}
     dialogs = {kind for kind in kinds_of(QDialog) if kind.__module__.startswith(qt.__name__)}
-    assert dialogs - {OpenFileDialog} <= shown  # the system draws that one
+    assert dialogs - {OpenFileDialog} <= gallery_kinds  # the system draws that one
     public = (part for name, part in vars(hidden_window.panels).items() if not name.startswith("_"))
     parts = {type(part) for part in public if isinstance(part, QWidget)}
-    assert {kind for kind in parts if not issubclass(kind, ToolButton | DetailsPage | DemoPanel | QSplitter)} <= shown
+    assert {
+        kind for kind in parts if not issubclass(kind, ToolButton | DetailsPage | DemoPanel | QSplitter)
+    } <= gallery_kinds
     assert {panel.title for panel in SHOWN if not panel.states} == set()
 
 
 @pytest.mark.parametrize(("scale", "state"), [(1, "long"), (1, "large"), (2, "no-quorum")])
-def test_nothing_is_cut_hidden_or_too_faint_in_the_worst_states(scale: int, state: str) -> None:
+def test_worst_states_have_no_visual_defects(scale: int, state: str) -> None:
     command = [sys.executable, "-m", "tests.tools.gallery", "--check", "--scale", str(scale), "--states", state]
-    taken = subprocess.run([*command, "--themes", "light"], stdout=subprocess.PIPE, check=True, cwd=ROOT)
-    pictures = [json.loads(line) for line in taken.stdout.splitlines()]
+    process = subprocess.run([*command, "--themes", "light"], stdout=subprocess.PIPE, check=True, cwd=ROOT)
+    pictures = [json.loads(line) for line in process.stdout.splitlines()]
     assert len(pictures) >= 14
     assert {picture["panel"]: picture["faults"] for picture in pictures if picture["faults"]} == {}

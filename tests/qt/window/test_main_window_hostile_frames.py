@@ -1,4 +1,4 @@
-"""No message from a server stops a part of the window from showing the cluster."""
+"""Malicious server messages do not break any panel."""
 
 import asyncio
 import json
@@ -38,7 +38,7 @@ def spoiled(message: Any, rng: random.Random) -> Any:
 @pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.parametrize("seed", range(50 if IS_FUZZING else 1))
-async def test_hostile_messages_do_not_break_any_panel(
+async def test_malicious_messages_do_not_break_any_panel(
     seed: int, fake: FakeCluster, captures: Path, hidden_window: MainWindow
 ) -> None:
     rng = random.Random(seed)

@@ -1,4 +1,4 @@
-"""Names come from servers: Qt would take them for markup, which loads pictures from wherever a path leads to."""
+"""Server-supplied names are never parsed as rich text, which could make Qt load images from arbitrary paths."""
 
 from collections.abc import Iterator
 
@@ -47,7 +47,7 @@ def as_markup(window: QWidget) -> Iterator[str]:
 
 
 @pytest.mark.slow
-async def test_no_name_is_taken_for_markup(fake: FakeCluster, window: MainWindow) -> None:
+async def test_names_are_not_parsed_as_markup(fake: FakeCluster, window: MainWindow) -> None:
     show(window.view, fake.monitor)
     report_all(fake)
     graphs = window.panels.charts

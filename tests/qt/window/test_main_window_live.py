@@ -1,4 +1,4 @@
-"""The window on the real embedded gateway: from socket to pixel, and a fault from a click to a sentence."""
+"""End-to-end test of the window with the embedded gateway, from fault injection to the displayed status."""
 
 import asyncio
 from dataclasses import replace

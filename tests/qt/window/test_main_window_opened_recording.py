@@ -1,4 +1,4 @@
-"""A recording that was opened from a file: shown whatever its metadata says, and reported from its start to its end."""
+"""An opened recording is displayed despite invalid metadata, and its report covers the full time range."""
 
 import sqlite3
 from collections.abc import Awaitable, Callable
@@ -58,9 +58,7 @@ async def test_recording_with_damaged_metadata_is_shown(
 
 
 @pytest.mark.slow
-async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_the_command(
-    window: MainWindow, show: Open, tmp_path: Path
-) -> None:
+async def test_report_range_matches_cli(window: MainWindow, show: Open, tmp_path: Path) -> None:
     path = make(tmp_path / "a.helios")
     await show(path)
     choose_action(window.commands["recording.report"])
@@ -70,10 +68,10 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
     dialog.path.setText(str(target))
     dialog.start()
     await until(lambda: not dialog.is_writing)
-    written = read_page(target.read_text(encoding="utf-8"))
+    page = read_page(target.read_text(encoding="utf-8"))
     expected = report(path)
-    assert written.one("h1").text == expected.one("h1").text != "No data"
-    assert written.one("footer").text == expected.one("footer").text
+    assert page.one("h1").text == expected.one("h1").text != "No data"
+    assert page.one("footer").text == expected.one("footer").text
 
 
 @pytest.mark.slow

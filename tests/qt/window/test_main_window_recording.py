@@ -29,9 +29,7 @@ async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_pa
 
 
 @pytest.mark.slow
-async def test_live_in_the_header_opens_the_node_with_the_worst_connection(
-    window: MainWindow, live: FakeCluster
-) -> None:
+async def test_live_indicator_opens_worst_connection(window: MainWindow, live: FakeCluster) -> None:
     show(window.view, live.monitor)
     click(window.panels.header.live)
     assert window.view.node == "node1"

@@ -1,4 +1,4 @@
-"""Whatever the user does before closing the window, it comes back as it was."""
+"""The window state is restored after any sequence of user actions."""
 
 import random
 from collections.abc import Callable
@@ -15,7 +15,7 @@ from tests.support.window import main_window
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
-async def test_window_is_as_it_was_after_any_sequence_of_steps(
+async def test_window_is_restored_after_any_steps(
     seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, live: FakeCluster
 ) -> None:
     rng = random.Random(seed)

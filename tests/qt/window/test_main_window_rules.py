@@ -1,4 +1,4 @@
-"""Each interface rule is documented with existing tests. Also the rules that concern the whole window."""
+"""Window-wide accessibility rules: tab order and a table view of the graphs."""
 
 import pytest
 from PySide6.QtCore import Qt
@@ -26,11 +26,11 @@ async def test_tab_order_is_the_reading_order(live: FakeCluster, hidden_window: 
     assert [part for part in window.parts if part in parts] == list(dict.fromkeys(parts))
     assert len(set(parts)) >= 4
     stops[-1].setFocus()
-    reached = []
+    focus_order = []
     for _stop in stops:
         QTest.keyClick(QApplication.focusWidget() or window, Qt.Key.Key_Tab)
-        reached.append(QApplication.focusWidget())
-    assert reached == stops
+        focus_order.append(QApplication.focusWidget())
+    assert focus_order == stops
     stops[0].setFocus()
     QTest.keyClick(stops[0], Qt.Key.Key_Backtab)
     assert QApplication.focusWidget() is stops[-1]

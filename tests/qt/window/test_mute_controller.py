@@ -1,4 +1,4 @@
-"""The window mutes the shown cluster, and says until when."""
+"""Muting the current cluster and displaying when the mute expires."""
 
 import pytest
 from PySide6.QtTest import QTest
@@ -43,14 +43,14 @@ async def test_palette_mutes_and_the_menu_unmutes(watching: MainWindow, host: Fa
     assert host.mutes.until_ns(key_of(live.monitor.config)) is None
 
 
-async def test_mute_says_that_a_recorder_still_alerts(watching: MainWindow, live: FakeCluster) -> None:
+async def test_mute_warns_that_recorder_still_alerts(watching: MainWindow, live: FakeCluster) -> None:
     live.monitor.feed = RelayedFeed(live.monitor)
     choose(watching, "Cluster", "Mute alerts", "Mute alerts for 1")
     assert "the recorder still sends" in watching.panels.banner.text
     assert watching.panels.header.unmute.text().startswith("Muted only here until")
 
 
-async def test_mute_that_cannot_be_saved_applies_and_says_so(watching: MainWindow, host: FakeHost) -> None:
+async def test_unsaved_mute_applies_with_warning(watching: MainWindow, host: FakeHost) -> None:
     host.journals.mkdir(parents=True, exist_ok=True)
     (host.journals / "alerts").touch()
     choose(watching, "Cluster", "Mute alerts", "Mute alerts for 1")

@@ -1,4 +1,4 @@
-"""Neither a recording nor its report says “no incident” about time that was not seen, or not judged."""
+"""Recordings and reports never claim “no incident” for periods that were not observed or not evaluated."""
 
 import sqlite3
 from contextlib import closing
@@ -25,12 +25,14 @@ async def headline_of(window: MainWindow, path: Path) -> str:
     return window.panels.header.headline.text
 
 
-@pytest.mark.parametrize("words", ["No incident", "No data for", "A connection was down once", "Latency rose sharply"])
-async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Path, words: str) -> None:
+@pytest.mark.parametrize(
+    "headline", ["No incident", "No data for", "A connection was down once", "Latency rose sharply"]
+)
+async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Path, headline: str) -> None:
     fake = await begin(path := tmp_path / "a.journal")
     fake.go_live()
     run(fake, 30)
-    match words:
+    match headline:
         case "No data for":
             await fake.monitor.close_recording()
             fake = await begin(path, fake.now_s + 600)
@@ -44,13 +46,11 @@ async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Pa
             run(fake, 10, 400)
     run(fake, 30)
     await fake.monitor.close_recording()
-    assert (await headline_of(window, path)).startswith(words)
-    assert report(path).one("h1").text.startswith(words)
+    assert (await headline_of(window, path)).startswith(headline)
+    assert report(path).one("h1").text.startswith(headline)
 
 
-async def test_file_without_stored_events_is_analysed_when_it_is_opened(
-    window: MainWindow, recorded: FakeCluster
-) -> None:
+async def test_file_without_events_is_analysed_on_open(window: MainWindow, recorded: FakeCluster) -> None:
     path = await written(recorded)
     await recorded.monitor.close_recording()
     expected = await headline_of(window, path)

@@ -1,4 +1,4 @@
-"""After any order of clicks, Esc or *Go live* leaves the window like one that nobody has touched.
+"""After any sequence of clicks, Esc or *Go live* returns the window to its default state.
 
 `HELIOS_FUZZ=1` tries 5 000 actions with new seeds. A failure prints its seed and its steps.
 """
@@ -50,7 +50,7 @@ async def appearance(window: MainWindow) -> dict[str, object]:
         "cards": [(widget.card, widget.isChecked()) for widget in panels.nodes.cards.values()],
         "range": (panels.header.range.text(), round(charts.scale.span_ns / NS)),
         "shows the present": charts.scale.until_ns >= window.view.end_ns - NS,
-        "lines": {graph.definition.key: [shown.line.name for shown in graph.lines] for graph in charts.graphs},
+        "lines": {graph.definition.key: [series.line.name for series in graph.lines] for graph in charts.graphs},
         "rows": [line.row.text for line in timeline.model.lines[:30]],
         "list": (timeline.rows.selected_rows(), timeline.rows.verticalScrollBar().value()),
         "enlarged": (charts.isVisible(), timeline.titles.isVisible(), timeline.header.enlarge.accessibleName()),
@@ -69,11 +69,11 @@ def copy_choices(touched: MainWindow, fresh: MainWindow) -> None:
 
 
 async def stop_or_start_a_node(cluster: FakeDemoCluster, dice: random.Random) -> str:
-    stopped = [node for node in cluster.cluster.members() if not cluster.cluster.is_running(node)]
-    node = dice.choice([*cluster.cluster.members(), *stopped * 3])
-    await cluster.fault(Start(node) if node in stopped else Stop(node))
+    stopped_nodes = [node for node in cluster.cluster.members() if not cluster.cluster.is_running(node)]
+    node = dice.choice([*cluster.cluster.members(), *stopped_nodes * 3])
+    await cluster.fault(Start(node) if node in stopped_nodes else Stop(node))
     await cluster.run(dice.choice((2, 12, 40)))
-    return f"{node} {'returns' if node in stopped else 'dies'}"
+    return f"{node} {'returns' if node in stopped_nodes else 'dies'}"
 
 
 @pytest.mark.parametrize("run", range(20 if IS_FUZZING else 2))
@@ -85,7 +85,7 @@ async def test_going_live_undoes_any_order_of_clicks(
     person = RandomUser(window, seed, tmp_path / "steps.txt")
     cluster = FakeDemoCluster(appender=await open_recorder(tmp_path / "demo.journal"))
     await cluster.run(15)
-    window.view.navigator.show(opened := host.open(cluster.fake))
+    window.view.navigator.show(open_cluster := host.open(cluster.fake))
     try:
         for _round in range(ROUNDS):
             window.resize(1280, 800)
@@ -102,11 +102,11 @@ async def test_going_live_undoes_any_order_of_clicks(
             await cluster.run(6)
             await written(cluster.fake)
             async with main_window(host, qapp, settings) as fresh:
-                shown = await appearance(window)
-                fresh.view.navigator.show(opened)
+                actual = await appearance(window)
+                fresh.view.navigator.show(open_cluster)
                 copy_choices(window, fresh)
                 fresh.show()
-                assert shown == await appearance(fresh)
+                assert actual == await appearance(fresh)
             window.panels.timeline.header.clear()
     finally:
         await cluster.fake.monitor.close_recording()

@@ -1,4 +1,4 @@
-"""One click shows the cluster at a time, in every part of the window, and nothing else poses as that time."""
+"""Selecting a time updates every panel, and data from other times is never presented as belonging to it."""
 
 import threading
 from collections.abc import AsyncIterator
@@ -68,7 +68,7 @@ async def lose_leader(window: MainWindow, fake: FakeCluster) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("minute")
-async def test_every_part_shows_the_selected_time_and_dims_its_old_values_while_it_loads(window: MainWindow) -> None:
+async def test_panels_show_selected_time_and_dim_on_load(window: MainWindow) -> None:
     panels = window.panels
     height = window.panels.nodes.height()
     click_time(window, START_S + 20)
@@ -97,9 +97,7 @@ async def test_every_part_shows_the_selected_time_and_dims_its_old_values_while_
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("minute")
-async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thread(
-    window: MainWindow, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_rapid_clicks_load_only_last_off_ui_thread(window: MainWindow, monkeypatch: pytest.MonkeyPatch) -> None:
     threads: list[threading.Thread] = []
     may_end = threading.Event()
 
@@ -110,15 +108,15 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
         return members_at(*arguments)
 
     monkeypatch.setattr(navigator, "members_at", held)
-    shown: list[int] = []
-    window.view.navigator.state_loaded.connect(lambda: shown.append(window.view.state.now_ns // NS - START_S))
+    shown_times: list[int] = []
+    window.view.navigator.state_loaded.connect(lambda: shown_times.append(window.view.state.now_ns // NS - START_S))
     click_time(window, START_S + 10)
     await until(lambda: threads)
     for second in (20, 40, 30):
         click_time(window, START_S + second)
     may_end.set()
     await arrived(window)
-    assert shown == [30]
+    assert shown_times == [30]
     assert len(threads) == 2
 
     may_end.clear()
@@ -127,14 +125,12 @@ async def test_only_the_last_of_quick_clicks_is_worked_out_and_not_on_the_ui_thr
     click(window.panels.header.pause)
     may_end.set()
     await window.view.navigator._tasks.wait()
-    assert shown == [30]
+    assert shown_times == [30]
     assert window.view.is_present is True
 
 
 @pytest.mark.slow
-async def test_without_a_journal_pause_works_and_other_times_have_only_graphs(
-    window: MainWindow, fake: FakeCluster
-) -> None:
+async def test_without_journal_history_has_only_graphs(window: MainWindow, fake: FakeCluster) -> None:
     await watch(window, fake)
     click(window.panels.header.pause)
     go_on(fake, 10)
@@ -161,9 +157,7 @@ async def test_legend_names_its_time_in_a_zoomed_range(window: MainWindow) -> No
 
 
 @pytest.mark.slow
-async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
-    window: MainWindow, minute: FakeCluster
-) -> None:
+async def test_top_bar_and_ongoing_fault_stay_live(window: MainWindow, minute: FakeCluster) -> None:
     header = window.panels.header
     timeline = window.panels.timeline
     click_time(window, START_S + 20)
@@ -184,9 +178,7 @@ async def test_top_bar_shows_the_present_and_a_lasting_fault_stays_live(
 
 
 @pytest.mark.slow
-async def test_pause_names_a_fault_that_began_while_the_timeline_was_hidden(
-    window: MainWindow, minute: FakeCluster
-) -> None:
+async def test_pause_names_fault_from_hidden_timeline(window: MainWindow, minute: FakeCluster) -> None:
     window.resize(640, 600)
     window.view.navigator.open_node("node2")
     await until(lambda: not window.panels.timeline.isVisible())
@@ -224,7 +216,7 @@ async def test_cards_have_the_reports_that_arrived_together(window: MainWindow, 
     window.panels.charts.pin_at(at_ns)
     await arrived(window)
     values = [{value.label: value.text for value in card.card.values} for card in window.panels.nodes.cards.values()]
-    assert [(shown["Commit"], shown["Lag"]) for shown in values] == [("760", "0")] * 3
+    assert [(card_values["Commit"], card_values["Lag"]) for card_values in values] == [("760", "0")] * 3
 
 
 @pytest.mark.slow
@@ -261,7 +253,7 @@ async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainW
     assert window.panels.side.is_open("why")
 
 
-async def test_pause_and_a_time_in_the_future_select_the_present(window: MainWindow, minute: FakeCluster) -> None:
+async def test_pause_and_future_time_select_now(window: MainWindow, minute: FakeCluster) -> None:
     minute.now_s += 1  # without a message
     click(window.panels.header.pause)
     assert window.view.now_ns == minute.now_ns
@@ -271,7 +263,7 @@ async def test_pause_and_a_time_in_the_future_select_the_present(window: MainWin
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("minute")
-async def test_other_cluster_has_nothing_of_the_past_of_the_first(window: MainWindow, recorded: FakeCluster) -> None:
+async def test_history_does_not_leak_between_clusters(window: MainWindow, recorded: FakeCluster) -> None:
     click_time(window, START_S + 20)
     await arrived(window)
     click_time(window, START_S + 30)
@@ -286,7 +278,7 @@ async def test_other_cluster_has_nothing_of_the_past_of_the_first(window: MainWi
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("minute")
-async def test_selected_time_claims_nothing_while_the_faults_cannot_be_read(window: MainWindow) -> None:
+async def test_no_claims_while_faults_are_unreadable(window: MainWindow) -> None:
     click_time(window, START_S + 20)
     await arrived(window)
     window.view.show_periods(None)
@@ -307,12 +299,12 @@ async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: Main
 @pytest.mark.slow
 async def test_related_event_selects_its_time_and_now_leads_back(window: MainWindow, recorded: FakeCluster) -> None:
     path = await written(recorded)
-    (lost,) = events_of(path, "leader_lost")
-    elected = events_of(path, "leader_change")[-1]
+    (loss_event,) = events_of(path, "leader_lost")
+    election_event = events_of(path, "leader_change")[-1]
     show(window.view, recorded.monitor)
-    await click_event(window, lost)
-    click_link(window.panels.inspector.text, f"event:{elected}")
-    assert window.view.navigator.selected_ns == recorded.monitor.log[elected].at_ns
+    await click_event(window, loss_event)
+    click_link(window.panels.inspector.text, f"event:{election_event}")
+    assert window.view.navigator.selected_ns == recorded.monitor.log[election_event].at_ns
     click(window.panels.header.live)
     assert window.view.is_present is True
     assert window.panels.side.isVisible() is False

@@ -16,15 +16,15 @@ pytestmark = pytest.mark.slow
 @pytest.fixture
 async def window(host: FakeHost, live: FakeCluster, hidden_window: MainWindow) -> MainWindow:
     """Give a window that shows a live demo."""
-    opened = host.open(live)
-    opened.demo = FakeDemo()
+    cluster = host.open(live)
+    cluster.demo = FakeDemo()
     hidden_window.resize(1280, 800)
     hidden_window.show()
-    hidden_window.view.navigator.show(opened)
+    hidden_window.view.navigator.show(cluster)
     return hidden_window
 
 
-async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: MainWindow) -> None:
+async def test_node_click_opens_panel_and_close_deselects(window: MainWindow) -> None:
     side = window.panels.side
     card = window.panels.nodes.cards["node2"]
     click(card)
@@ -47,7 +47,7 @@ async def test_enter_opens_the_node_with_the_focus(window: MainWindow) -> None:
     assert window.panels.side.is_open("node")
 
 
-async def test_next_incident_has_the_focus_so_that_the_arrows_continue(window: MainWindow) -> None:
+async def test_next_incident_keeps_focus_for_arrow_keys(window: MainWindow) -> None:
     window.activateWindow()
     choose_action(window.commands["events.next"])
     await until(window.panels.timeline.rows.hasFocus)
@@ -65,7 +65,7 @@ async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainW
     assert incidents.hasFocus() is True
 
 
-async def test_why_opens_by_its_key_and_closes_by_the_same(window: MainWindow) -> None:
+async def test_shortcut_toggles_why(window: MainWindow) -> None:
     choose_action(window.commands["verdict.why"])
     assert window.panels.side.title.text() == "Why the cluster is healthy"
     choose_action(window.commands["verdict.why"])

@@ -1,4 +1,4 @@
-"""Two clicks lead from a spike to the message that had it, also after a day."""
+"""Two clicks navigate from a spike to its source message, even a day later."""
 
 import time
 from collections.abc import AsyncIterator
@@ -122,7 +122,7 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     assert round(timeline.rows.current.at_ns / NS, 3) == SPIKE_S
 
 
-async def test_sentence_leads_to_its_message_in_two_clicks(window: MainWindow, live: FakeCluster) -> None:
+async def test_headline_leads_to_message_in_two_clicks(window: MainWindow, live: FakeCluster) -> None:
     live.frame("node3", "error", STOPPED)
     go_on(live, 5, nodes=("node1", "node2"))
     show(window.view, live.monitor)
@@ -199,14 +199,14 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     charts.range.follow(EVERYTHING)
     await until(lambda: not drawn(charts).is_loading and charts.selection.latency == "wal_fsync")
     for row in range(3):
-        shown = graph(charts, "wal_fsync")
+        fsync_graph = graph(charts, "wal_fsync")
         name = (
-            charts.labels.tables[charts.graphs.index(shown)]
+            charts.labels.tables[charts.graphs.index(fsync_graph)]
             .model()
             .index(row, 0)
             .data(Qt.ItemDataRole.AccessibleTextRole)
         )
-        text = await click_value(window, shown, row, 3)
+        text = await click_value(window, fsync_graph, row, 3)
         assert window.panels.inspector.origin.text().startswith(f"From {name} at")
         assert "wal_fsync" in text
 

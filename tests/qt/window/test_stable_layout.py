@@ -1,4 +1,4 @@
-"""The layout never depends on the state, trouble has a colour, and a plain server's latency is clear."""
+"""The layout is independent of cluster state, problems are coloured, and a minimal server's latency is readable."""
 
 from collections.abc import Callable, Collection, Iterator
 
@@ -64,7 +64,7 @@ async def settle(window: MainWindow) -> None:
 def heights(window: MainWindow) -> list[tuple[float, float]]:
     panels = window.panels
     parts = (panels.header, *panels.nodes.cards.values(), panels.charts, panels.timeline)
-    plots = [(placed.area.top(), placed.area.height()) for placed in panels.charts.drawn]
+    plots = [(plot.area.top(), plot.area.height()) for plot in panels.charts.drawn]
     return [*plots, *((part.mapTo(window, QPoint()).y(), part.height()) for part in parts)]
 
 
@@ -104,28 +104,28 @@ async def test_no_state_changes_a_height(least_px: int, window: MainWindow, size
 
 
 @pytest.mark.slow
-async def test_totals_are_drawn_as_their_mean_in_the_colour_of_the_node(window: MainWindow) -> None:
+async def test_totals_are_drawn_as_mean_in_node_colour(window: MainWindow) -> None:
     cluster = PlainCluster()
     cluster.run(60)
     show(window.view, cluster.fake.monitor)
     await settle(window)
-    placed = window.panels.charts.drawn[0]
-    pens = {shown.line.name: placed.pen_of(shown.line) for shown in placed.graph.lines}
-    own = placed.style.colour_of("node1").name()
+    plot = window.panels.charts.drawn[0]
+    pens = {series.line.name: plot.pen_of(series.line) for series in plot.graph.lines}
+    node_colour = plot.style.colour_of("node1").name()
     assert {name: (colour.name(), stroke.name) for name, (colour, stroke) in pens.items()} == {
-        "mean": (own, "SolidLine"),
-        "avg since start": (own, "DashLine"),
+        "mean": (node_colour, "SolidLine"),
+        "avg since start": (node_colour, "DashLine"),
     }
-    assert placed.graph.axis.top < 10
-    assert placed.graph.current["max since start"] == 750
-    assert [row.line.name for row in placed.graph.legend_rows(None) if row.peak] == ["mean", "avg since start"]
+    assert plot.graph.axis.top < 10
+    assert plot.graph.current["max since start"] == 750
+    assert [row.line.name for row in plot.graph.legend_rows(None) if row.peak] == ["mean", "avg since start"]
     window.panels.charts.choose_latency("append_entries", "max")
     await settle(window)
-    assert [row.peak for row in placed.graph.legend_rows(None)] == [750]
+    assert [row.peak for row in plot.graph.legend_rows(None)] == [750]
 
 
 @pytest.mark.slow
-async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindow) -> None:
+async def test_ongoing_spike_is_amber_and_not_baseline(window: MainWindow) -> None:
     cluster = PlainCluster(watched=1)
     header = window.panels.header
     cluster.run(50)
@@ -133,9 +133,9 @@ async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindo
     show(window.view, cluster.fake.monitor)
     await settle(window)
     graph = window.panels.charts.graphs[0]
-    usual = graph.definition.usual_text(graph.legend_rows(None)[0].usual or 0)
+    baseline = graph.definition.usual_text(graph.legend_rows(None)[0].usual or 0)
     assert header.heading.warning.isVisible()
-    assert header.headline.warning.endswith(f"(usually {usual}).")
+    assert header.headline.warning.endswith(f"(usually {baseline}).")
     assert header.property("health") == "healthy"
     cluster.run(10)
     await settle(window)
@@ -143,7 +143,7 @@ async def test_rise_is_amber_while_it_lasts_and_is_never_usual(window: MainWindo
 
 
 @pytest.mark.slow
-async def test_error_is_shown_for_a_minute_or_until_the_status_that_it_replaced(window: MainWindow) -> None:
+async def test_error_clears_after_a_minute_or_next_status(window: MainWindow) -> None:
     cluster = PlainCluster()
     header = window.panels.header
     cluster.run(20)
@@ -176,7 +176,7 @@ async def test_cluster_that_is_not_connected_is_amber(window: MainWindow) -> Non
 
 
 @pytest.mark.slow
-async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(window: MainWindow) -> None:
+async def test_overlapping_faults_share_bar_with_tooltips(window: MainWindow) -> None:
     cluster = PlainCluster()
     charts = window.panels.charts
     for silent in ((), ("node2",), (), ("node3",), ("node3", "node4")):
@@ -190,9 +190,9 @@ async def test_faults_that_overlap_share_a_bar_with_their_words_at_the_pointer(w
     assert first.text == "node2 not responding"
     assert [part.word for part in others] == ["node3", "node3, node4"]
     assert (first.until_ns - first.since_ns) / NS == pytest.approx(35, abs=2)
-    for at_ns, words in ((first.since_ns + 10 * NS, "node2 was not responding"), (first.since_ns - 10 * NS, "")):
+    for at_ns, phrase in ((first.since_ns + 10 * NS, "node2 was not responding"), (first.since_ns - 10 * NS, "")):
         user.point(charts, QPoint(charts.gutter + round(charts.scale.x_of(at_ns)), charts.lanes_px - 5))
-        assert words in charts.toolTip() if words else not charts.toolTip()
+        assert phrase in charts.toolTip() if phrase else not charts.toolTip()
 
 
 @pytest.mark.slow
@@ -214,10 +214,10 @@ async def test_click_in_a_fault_does_not_snap_to_a_sample_before_it(window: Main
 def test_red_stays_red_when_the_last_node_is_lost(dead: int, level: Health) -> None:
     cluster = PlainCluster()
     cluster.run(30)
-    for lost in (cluster.nodes[:dead], cluster.nodes):
-        for node in lost:
+    for lost_nodes in (cluster.nodes[:dead], cluster.nodes):
+        for node in lost_nodes:
             cluster.fake.phase(node, Phase.BACKOFF, Cause.REFUSED)
-        cluster.writes_per_period = 0 if lost else 100
-        cluster.run(40, silent=lost)
+        cluster.writes_per_period = 0 if lost_nodes else 100
+        cluster.run(40, silent=lost_nodes)
     state = cluster.fake.monitor.state
     assert shown_level(state, state.health) is level

@@ -1,4 +1,4 @@
-"""The start page: what one can begin with, the saved clusters with their last known state, and recent recordings."""
+"""The start page: initial actions, saved clusters with their last known state, and recent recordings."""
 
 from functools import partial
 from pathlib import Path
@@ -66,9 +66,7 @@ def names(window: MainWindow) -> list[str]:
 
 
 @pytest.mark.slow
-async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_password(
-    window: MainWindow, host: FakeHost
-) -> None:
+async def test_remove_needs_no_prompt_and_undo_keeps_password(window: MainWindow, host: FakeHost) -> None:
     await host.secrets.set("prod", "password", "hush")
     save(window, host, PROD, STAGE)
     page = window.start_page
@@ -88,7 +86,7 @@ async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_pas
 
 
 @pytest.mark.slow
-async def test_duplicate_gets_a_name_of_its_own(window: MainWindow, host: FakeHost) -> None:
+async def test_duplicate_gets_unique_name(window: MainWindow, host: FakeHost) -> None:
     save(window, host, PROD)
     manage(window, 0, "Duplicate")
     manage(window, 0, "Duplicate")
@@ -118,18 +116,18 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
 
 
 @pytest.mark.slow
-async def test_saved_cluster_shows_its_last_known_state_from_the_journal(window: MainWindow, host: FakeHost) -> None:
+async def test_saved_cluster_shows_last_known_state(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
     path.parent.mkdir(parents=True)
     fake = await journal(path)
     await fake.monitor.close_recording()
     save(window, host, PROD, STAGE)
-    recorded, other = window.start_page.saved_clusters
+    recorded_row, other = window.start_page.saved_clusters
     assert (
-        recorded.accessibleName() == "shop-prod, PROD, 2 servers, a:1 + 1"
+        recorded_row.accessibleName() == "shop-prod, PROD, 2 servers, a:1 + 1"
     )  # nothing is claimed before the journal is read
-    await until(lambda: " of history, " in recorded.accessibleName())
-    assert "\xa0d" in recorded.accessibleName()
+    await until(lambda: " of history, " in recorded_row.accessibleName())
+    assert "\xa0d" in recorded_row.accessibleName()
     await until(lambda: "never reached, Not opened yet, Nothing recorded" in other.accessibleName())
 
 
@@ -154,9 +152,7 @@ async def test_recent_recordings_are_listed_and_open_again(
 
 
 @pytest.mark.slow
-async def test_start_page_lists_what_was_recorded_of_the_last_demo(
-    window: MainWindow, host: FakeHost, recorded: FakeCluster
-) -> None:
+async def test_start_page_lists_last_demo_recording(window: MainWindow, host: FakeHost, recorded: FakeCluster) -> None:
     show(window.view, recorded.monitor, FakeDemo())
     show(window.view, None)
     await until(lambda: bool(window.start_page.recordings))
@@ -167,9 +163,9 @@ async def test_start_page_lists_what_was_recorded_of_the_last_demo(
 @pytest.mark.slow
 async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / "http-a-1.journal"
-    unlisted = path.with_suffix(".new")  # the page may still be reading the folder
-    await record_days(unlisted, 1_800_000_000, 10, lambda _second: "calm", "a:1")
-    unlisted.rename(path)
+    temp_path = path.with_suffix(".new")  # the page may still be reading the folder
+    await record_days(temp_path, 1_800_000_000, 10, lambda _second: "calm", "a:1")
+    temp_path.rename(path)
     window.hide()
     window.show()
     await until(lambda: window.start_page.recordings and window.start_page.recordings[0].isVisible())
@@ -182,10 +178,10 @@ async def test_history_of_an_unnamed_cluster_opens_with_a_click(window: MainWind
 @pytest.mark.slow
 async def test_damaged_history_is_listed_with_its_error(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
-    unlisted = path.with_suffix(".new")
-    await record_days(unlisted, 1_800_000_000, 10, lambda _second: "calm", "a:1")
-    zero_page(unlisted, "chunk")
-    unlisted.rename(path)
+    temp_path = path.with_suffix(".new")
+    await record_days(temp_path, 1_800_000_000, 10, lambda _second: "calm", "a:1")
+    zero_page(temp_path, "chunk")
+    temp_path.rename(path)
     save(window, host, PROD)
     window.hide()
     window.show()

@@ -1,4 +1,4 @@
-"""The summary of the connections describes the worst one, and a silent connection is not live."""
+"""The connection summary describes the worst connection, and a silent connection is not live."""
 
 import pytest
 
@@ -18,7 +18,7 @@ from tests.core.cluster.checkpoints import packed
 from tests.support.fakes import NS, FakeCluster
 
 
-def test_before_the_first_attempt_it_is_connecting(fake: FakeCluster) -> None:
+def test_connecting_before_first_attempt(fake: FakeCluster) -> None:
     assert connection_summary(fake.monitor.state, fake.now_ns).text == "Connecting"
 
 
@@ -29,7 +29,7 @@ def test_live_connections_are_not_counted_if_all_are_live(live: FakeCluster) -> 
     assert stands.live_text == ""
 
 
-def test_summary_describes_the_worst_connection_and_counts_live_ones(live: FakeCluster) -> None:
+def test_summary_shows_worst_and_counts_live(live: FakeCluster) -> None:
     live.phase("node2", Phase.BACKOFF, Cause.REFUSED, attempt=3, retry_at_ns=live.now_ns + 8 * NS)
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert stands.level == Health.DEGRADED
@@ -94,7 +94,7 @@ def test_a_silent_connection_turns_stale_without_any_input(live: FakeCluster) ->
     assert stands.text == "Stale"
 
 
-def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: FakeCluster) -> None:
+def test_gateway_of_stopped_node_is_live(live: FakeCluster) -> None:
     for _second in range(4):
         live.now_s += 5
         live.frame("node2", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
@@ -128,20 +128,20 @@ def test_cause_is_named_once() -> None:
     assert sentence == "Connection refused: nothing is listening on that port (a:1)."
 
 
-def test_checkpoint_of_another_version_without_a_phase_is_not_connecting() -> None:
-    seen = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
-    state = restore_foreign(packed({"now_ns": 1, "observers": {"a": {"source": "etcd", "seen": seen}}}))
+def test_checkpoint_without_phase_is_not_connecting() -> None:
+    fields = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
+    state = restore_foreign(packed({"now_ns": 1, "observers": {"a": {"source": "etcd", "seen": fields}}}))
     assert connection_summary(state, 1).text == "Connection unknown"
 
 
-def test_error_before_the_first_status_is_a_warning_also_without_that_subscription(fake: FakeCluster) -> None:
+def test_early_error_warns_even_if_status_is_off(fake: FakeCluster) -> None:
     fake.phase("node1", Phase.LIVE)
     fake.sent_subscribe("node1", frozenset({Topic.LATENCY}))
     fake.frame("node1", "error", {"error": "disk full"})
     assert warning_text(fake.monitor.state, fake.now_ns) == "node1 reported an error: disk full."
 
 
-def test_cluster_is_amber_only_once_every_gateway_has_failed_or_is_silent(fake: FakeCluster) -> None:
+def test_amber_only_if_all_gateways_fail_or_are_silent(fake: FakeCluster) -> None:
     fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
     fake.phase("node2", Phase.LIVE)
     assert shown_level(fake.monitor.state, fake.monitor.state.health) is Health.UNKNOWN

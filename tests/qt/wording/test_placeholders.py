@@ -1,4 +1,4 @@
-"""Without data, the top bar, the banner and every empty graph say why."""
+"""The top bar, the banner and empty graphs explain why data is missing."""
 
 import json
 from functools import partial
@@ -32,7 +32,7 @@ def silent() -> FakeCluster:
 
 
 @pytest.fixture
-def polled() -> FakeGoCluster:
+def polled_cluster() -> FakeGoCluster:
     """Return a leader's gateway that lets no WebSocket through and was asked by REST for a while."""
     cluster = FakeGoCluster("node-3")
     cluster.polled = frozenset({"node-3"})
@@ -77,22 +77,22 @@ def test_connection_without_pongs_is_stale(silent: FakeCluster) -> None:
     assert words(silent) == (Health.DEGRADED, "Stale")
 
 
-def test_polling_shows_the_age_of_its_last_answer(polled: FakeGoCluster) -> None:
-    fake = polled.fake
+def test_polling_shows_the_age_of_its_last_answer(polled_cluster: FakeGoCluster) -> None:
+    fake = polled_cluster.fake
     assert words(fake) == (Health.DEGRADED, "Polling over REST, 2\xa0s ago")
     fake.now_s += 20
     assert words(fake) == (Health.DEGRADED, "Polling over REST, stale: 22\xa0s ago")
 
 
-def test_each_connection_phase_says_what_it_waits_for() -> None:
+def test_each_connection_phase_is_explained() -> None:
     cluster = FakeGoCluster("node-1")
     fake = cluster.fake
-    seen = []
+    texts = []
     for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
         fake.phase(ONE, phase)
-        seen.append((words(fake)[1], commit_placeholder(fake.monitor.state, fake.now_ns)))
+        texts.append((words(fake)[1], commit_placeholder(fake.monitor.state, fake.now_ns)))
     cluster.status("node-1")
-    assert seen == [
+    assert texts == [
         ("Authenticating", "No data yet: connecting."),
         ("Connecting", "No data yet: connecting."),
         ("Connected, waiting for first message", f"Connected to {ONE}, waiting for its first message."),
@@ -104,7 +104,7 @@ def test_each_connection_phase_says_what_it_waits_for() -> None:
     assert words(fake) == (Health.HEALTHY, "Live")
 
 
-def test_only_what_is_live_counts_as_live() -> None:
+def test_only_live_connections_count_as_live() -> None:
     cluster = FakeGoCluster()
     cluster.open("node-1", "node-3")
     cluster.polled = frozenset({"node-2"})
@@ -132,7 +132,7 @@ def test_a_gateway_without_a_status_points_at_its_log(silent: FakeCluster) -> No
     assert text == f"Connected, but no status received from {ONE}. Check its log."
 
 
-def test_single_follower_explains_that_only_the_leader_measures_latency() -> None:
+def test_single_follower_latency_placeholder() -> None:
     fake = FakeCluster(f"http://{ONE}", start_s=START_S)
     replay(fake, "steady_follower_60s_header.jsonl", ONE, 10.0)
     text = latency_placeholder(fake.monitor.state, fake.now_ns)
@@ -141,7 +141,7 @@ def test_single_follower_explains_that_only_the_leader_measures_latency() -> Non
     assert words(fake) == (Health.HEALTHY, "Live")
 
 
-def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
+def test_lone_leader_latency_placeholder() -> None:
     cluster = FakeGoCluster("node-3")
     cluster.open()
     cluster.status("node-3")
@@ -149,7 +149,7 @@ def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
     assert latency_placeholder(state, state.now_ns) == "No latency yet: waiting for node-3's gateway to send it."
 
 
-def test_first_attempt_is_connecting_and_a_failed_one_is_not_connected() -> None:
+def test_connecting_until_first_attempt_fails() -> None:
     fake = FakeGoCluster("node-1").fake
     fake.phase(ONE, Phase.CONNECTING)
     assert latency_placeholder(fake.monitor.state, fake.now_ns) == "No data yet: connecting."

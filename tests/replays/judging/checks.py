@@ -1,4 +1,4 @@
-"""The checks that the judges share. Each judge knows its own truth and tolerances, and passes them in."""
+"""Checks shared by the test oracles. Each oracle supplies its own ground truth and tolerances."""
 
 from collections.abc import Collection, Iterable, Iterator
 from itertools import combinations
@@ -44,12 +44,12 @@ def missed_length_s(
 
 def absent_outages(history: History, outages: Iterable[Period]) -> list[Period]:
     """Return the true outages that no final incident has."""
-    return [true for true in outages if not any(stated.overlaps(true) for stated in history.outages)]
+    return [true for true in outages if not any(claim.overlaps(true) for claim in history.outages)]
 
 
 def is_alerted(notifications: Iterable[Notification], level: str) -> bool:
     """Return whether the alert that was due is among them. Only `critical` demands its own level."""
-    return any(level != "critical" or news.level == level for news in notifications)
+    return any(level != "critical" or notification.level == level for notification in notifications)
 
 
 def overlapping_incidents(history: History) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""What a monitor said in each second, its final incidents (from their JSON), and its alerts. Times are in seconds."""
+"""A monitor's per-second statements, final incidents (parsed from JSON) and alerts. Times are in seconds."""
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
@@ -166,16 +166,16 @@ class History:
 
     def sent(self, since: float = -math.inf, until: float = math.inf) -> list[Notification]:
         """Return the bad news of a period."""
-        return [news for news in self.notifications if news.level != "resolved" and since <= news.at <= until]
+        return [alert for alert in self.notifications if alert.level != "resolved" and since <= alert.at <= until]
 
     def active(self, at: float) -> list[Notification]:
         """Return the last notification of each alert that is not resolved at that time."""
-        last = {news.key: news for news in self.notifications if news.at <= at}
-        return [news for news in last.values() if news.level != "resolved"]
+        last = {alert.key: alert for alert in self.notifications if alert.at <= at}
+        return [alert for alert in last.values() if alert.level != "resolved"]
 
     def text(self, truth: Sequence[str]) -> str:
         """Return the history for a reviewer, below the lines of the truth."""
-        alerts = [f"{news.at:z.0f} s, {news.level}: {news.text}" for news in self.notifications]
+        alerts = [f"{alert.at:z.0f} s, {alert.level}: {alert.text}" for alert in self.notifications]
         parts = {"Truth": truth, "Incidents": list(self._incident_lines()), "Alerts": alerts, "Verdicts": self.verdicts}
         return "\n".join("\n  ".join([title, *(lines or ["none"])]) + "\n" for title, lines in parts.items())
 
@@ -209,8 +209,8 @@ class Collector:
 
     def add_tick(self, state: ClusterState, events: Sequence[Event], now_ns: int) -> None:
         """Add the state after a tick, and the events of that tick."""
-        changed = [event.body for event in events if isinstance(event.body, Incident)]
-        self._incidents.update((incident.key, incident) for incident in (*changed, *state.open_incidents))
+        incident_updates = [event.body for event in events if isinstance(event.body, Incident)]
+        self._incidents.update((incident.key, incident) for incident in (*incident_updates, *state.open_incidents))
         self._alerts, alerts = check_alerts(self._alerts, find_conditions(state, events), now_ns)
         at = (now_ns - self._zero_ns) / NS
         for alert in alerts:

@@ -1,4 +1,4 @@
-"""The truth of a made-up run, and a monitor that reports it honestly."""
+"""Ground truth for a synthetic run, and a monitor that reports it correctly."""
 
 from dataclasses import replace
 from typing import Final

@@ -1,4 +1,4 @@
-"""Judges what remains of a run: whether its final incidents name the fault, and whether the due alerts were sent."""
+"""Check that a run's final incidents identify the fault and that the expected alerts were sent."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -47,15 +47,15 @@ def _outages(truth: Truth, shortest_s: float) -> list[Period]:
 
 def _wrong_faults(truth: Truth, expected: Expected, history: History) -> Iterator[str]:
     faults = [fault for fault in history.faults if fault.until >= truth.marks[0].at - GRACE_S]
-    named = {fault.node for fault in faults if fault.cause in (*expected.causes, *expected.alternatives)}
-    missing = sorted({node for mark in truth.marks for node in mark.blamed} - named)
+    named_nodes = {fault.node for fault in faults if fault.cause in (*expected.causes, *expected.alternatives)}
+    missing = sorted({node for mark in truth.marks for node in mark.blamed} - named_nodes)
     if missing and expected.causes:
         yield f"no final incident has the fault of {', '.join(missing)}"
-    elif expected.causes and not named:
+    elif expected.causes and not named_nodes:
         yield "no final incident has the fault"
-    lost = {fault.node for fault in faults if fault.cause in _LOST}
-    if len(lost) < expected.lost_members:
-        yield f"the final incidents have {len(lost)} of {expected.lost_members} lost members"
+    lost_nodes = {fault.node for fault in faults if fault.cause in _LOST}
+    if len(lost_nodes) < expected.lost_members:
+        yield f"the final incidents have {len(lost_nodes)} of {expected.lost_members} lost members"
     claims = tuple(fault.claim for fault in faults)
     yield from wrong_claims(truth, expected, [Row(truth.end, "", "", findings=claims)])
 
@@ -63,23 +63,23 @@ def _wrong_faults(truth: Truth, expected: Expected, history: History) -> Iterato
 def _wrong_outages(truth: Truth, history: History, slowdown: int) -> Iterator[str]:
     for true in checks.absent_outages(history, _outages(truth, STOPPED_WITHIN_S * slowdown)):
         yield f"no final incident has the outage of {true.length_s:.1f} s"
-    for stated in history.outages:
-        if stated.is_proved:
-            yield from wrong_outage(truth, stated, is_last=True)
+    for claim in history.outages:
+        if claim.is_proved:
+            yield from wrong_outage(truth, claim, is_last=True)
 
 
 def _wrong_alerts(truth: Truth, expected: Expected, history: History, grace_s: int) -> Iterator[str]:
-    due = expected.due_alert
+    due_alert = expected.due_alert
     until = (truth.marks[-1].at if truth.marks[-1].phase == "repair" else truth.end) + grace_s
     # What was sent about an earlier step does not announce the fault itself, which begins at 0.
-    sent = [news for news in history.sent(0, until) if news.is_about_cluster or due == "no_data"]
-    if due not in ("none", "allowed") and not checks.is_alerted(sent, due):
-        yield "no critical alert" if sent else "no alert"
-    may_be_critical = "critical" in (due, expected.level) or bool(_outages(truth, _CRITICAL_S))
-    for news in history.sent():
+    alerts = [alert for alert in history.sent(0, until) if alert.is_about_cluster or due_alert == "no_data"]
+    if due_alert not in ("none", "allowed") and not checks.is_alerted(alerts, due_alert):
+        yield "no critical alert" if alerts else "no alert"
+    may_be_critical = "critical" in (due_alert, expected.level) or bool(_outages(truth, _CRITICAL_S))
+    for alert in history.sent():
         # A certificate is known to expire before it does.
-        is_early = news.at < truth.marks[0].at and "certificate" not in (*expected.causes, *expected.side_effects)
-        if due == "none" or (due == "no_data" and news.is_about_cluster) or is_early or news.at > until:
-            yield f"false alert at {news.at:.0f} s"
-        elif news.level == "critical" and not may_be_critical:
-            yield f"false critical alert at {news.at:.0f} s"
+        is_early = alert.at < truth.marks[0].at and "certificate" not in (*expected.causes, *expected.side_effects)
+        if due_alert == "none" or (due_alert == "no_data" and alert.is_about_cluster) or is_early or alert.at > until:
+            yield f"false alert at {alert.at:.0f} s"
+        elif alert.level == "critical" and not may_be_critical:
+            yield f"false critical alert at {alert.at:.0f} s"

@@ -1,4 +1,4 @@
-"""Compares what a monitor said with the truth.
+"""Compare a monitor's statements with the ground truth.
 
 A statement is false if the truth contradicts it throughout the last `WINDOW_S`, and no mark is younger than `GRACE_S`.
 Times are seconds since the fault began. For a monitor that polls less often, all limits are that many times as long.
@@ -62,23 +62,23 @@ def judge(truth: Truth, expected: Expected, rows: Sequence[Row], *, is_late: boo
     if not rows:
         score.wrong += [] if is_late else ["it said nothing"]
         return score
-    started = rows[0].at
+    start_s = rows[0].at
     rows = [row for row in rows if truth.marks[0].at <= row.at < truth.end]
     for row in rows:
         if row.at - _mark_at(truth, row.at).at >= GRACE_S * slowdown:
-            false = set(false_statements(truth, expected, row, started, WINDOW_S * slowdown))
+            false = set(false_statements(truth, expected, row, start_s, WINDOW_S * slowdown))
             score.judged_s += 1
             score.false_s += bool(false)
             score.unknown_s += "unknown" in (row.level, row.writes)
             score.false.update(sorted(false))
     score.incidents = len({incident.key for row in rows for incident in row.incidents})
-    wrong = [*wrong_claims(truth, expected, rows), *_wrong_incidents(truth, expected, rows, GRACE_S * slowdown)]
-    score.wrong = list(dict.fromkeys(wrong))
+    errors = [*wrong_claims(truth, expected, rows), *_wrong_incidents(truth, expected, rows, GRACE_S * slowdown)]
+    score.wrong = list(dict.fromkeys(errors))
     if expected.is_planned and any(row.level == "critical" for row in rows):
         score.wrong.append("planned work is critical")
     if not is_late:
         _time_outage(score, truth, rows)
-    _time_diagnosis(score, truth, expected, rows, started if is_late else None)
+    _time_diagnosis(score, truth, expected, rows, start_s if is_late else None)
     return score
 
 
@@ -151,14 +151,14 @@ def _is_false_about_writes(
 
 def recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -> set[str]:
     """A leader that is cut off or paused does not log that it was replaced, so the next election ends its time."""
-    found = set()
+    leaders = set()
     for leader in truth.leaders:
         ends = [] if leader.until is None else [leader.until]
         if "split_brain" not in expected.causes:
             ends += [other.since for other in truth.leaders if other.since > leader.since]
         if leader.since <= at and min(ends, default=math.inf) >= at - window_s:
-            found.add(leader.node)
-    return found
+            leaders.add(leader.node)
+    return leaders
 
 
 # The whole run
@@ -166,14 +166,14 @@ def recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -
 
 def wrong_claims(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iterator[str]:
     """Yield the causes and members that are blamed, and are innocent."""
-    allowed = {*expected.causes, *expected.alternatives, *expected.side_effects}
+    allowed_causes = {*expected.causes, *expected.alternatives, *expected.side_effects}
     members = {write.node for write in truth.writes} | {node for row in rows for node in row.members}
     for row in rows:
         suspects = {node for mark in truth.marks if mark.at <= row.at for node in mark.suspects}
         for claim in row.claims:
             if claim.cause in EFFECTS:
                 continue
-            if checks.is_wrong_cause(claim, allowed):
+            if checks.is_wrong_cause(claim, allowed_causes):
                 yield f"wrong cause {claim.cause}"
             # A member that was added has only an id until it starts.
             for node in checks.healthy_members_blamed(claim, suspects):
@@ -237,8 +237,10 @@ def _time_outage(score: Score, truth: Truth, rows: Sequence[Row]) -> None:
 def _right_causes(truth: Truth, expected: Expected, row: Row) -> set[str]:
     """Return the right causes in a row; none unless they name all members that are to blame."""
     right = [claim for claim in row.claims if claim.cause in (*expected.causes, *expected.alternatives)]
-    blamed = {node for mark in truth.marks for node in mark.blamed}
-    return {claim.cause for claim in right} if blamed <= {node for claim in right for node in claim.nodes} else set()
+    blamed_nodes = {node for mark in truth.marks for node in mark.blamed}
+    return (
+        {claim.cause for claim in right} if blamed_nodes <= {node for claim in right for node in claim.nodes} else set()
+    )
 
 
 def _was_outage_over(truth: Truth, at: float) -> bool:
@@ -249,8 +251,8 @@ def _was_outage_over(truth: Truth, at: float) -> bool:
 
 def _time_diagnosis(score: Score, truth: Truth, expected: Expected, rows: Sequence[Row], late: float | None) -> None:
     since = late or 0.0
-    repaired = next((mark.at for mark in truth.marks if mark.phase == "repair"), truth.end)
-    until = truth.end if expected.is_planned else repaired + GRACE_S * score.slowdown
+    repair_s = next((mark.at for mark in truth.marks if mark.phase == "repair"), truth.end)
+    until = truth.end if expected.is_planned else repair_s + GRACE_S * score.slowdown
     score.verdict_s = _first(rows, since, until, lambda row: row.writes != "unknown" or row.level == "critical")
     for row in rows:
         if since <= row.at <= until and (causes := _right_causes(truth, expected, row)):
@@ -258,7 +260,7 @@ def _time_diagnosis(score: Score, truth: Truth, expected: Expected, rows: Sequen
             break
     if late is not None:
         # If no member has ever responded, a stopped one looks like a wrong address. Any other claim is still judged.
-        if repaired - late < LATE_CAUSE_WITHIN_S or not any(row.members for row in rows if row.at < repaired):
+        if repair_s - late < LATE_CAUSE_WITHIN_S or not any(row.members for row in rows if row.at < repair_s):
             return
         _check_target(score, "verdict", score.verdict_s, LATE_VERDICT_WITHIN_S)
     if expected.causes and score.named_s is None:

@@ -1,4 +1,4 @@
-"""Recordings of runs, and what the present rules say about them. A changed rule is judged without servers."""
+"""Replay recorded lab runs with the current rules, so that rule changes can be evaluated without servers."""
 
 import lzma
 from collections.abc import Iterable
@@ -65,11 +65,11 @@ def replay_with_history(observations: Iterable[Observation], zero_ns: int) -> tu
 def replay(observations: Iterable[Observation], zero_ns: int, collector: Collector | None = None) -> list[Row]:
     """Fold observations, and return what is said at each tick."""
     state = ClusterState()
-    changed: list[Incident] = []
+    incident_updates: list[Incident] = []
     rows = []
     for observation in observations:
         state, events = apply_observation(state, observation)
-        changed += [event.body for event in events if isinstance(event.body, Incident)]
+        incident_updates += [event.body for event in events if isinstance(event.body, Incident)]
         if observation.kind is Kind.TICK:
             if collector is not None:
                 collector.add_tick(state, events, observation.received_ns)
@@ -85,10 +85,10 @@ def replay(observations: Iterable[Observation], zero_ns: int, collector: Collect
                     leader=health.leader,
                     members={node: member.reachability.value for node, member in health.members.items()},
                     findings=tuple(Claim(finding.cause, finding.nodes, finding.is_probable) for finding in findings),
-                    incidents=tuple(_stated(item, zero_ns) for item in (*changed, *state.open_incidents)),
+                    incidents=tuple(_stated(item, zero_ns) for item in (*incident_updates, *state.open_incidents)),
                 )
             )
-            changed = []
+            incident_updates = []
     return rows
 
 

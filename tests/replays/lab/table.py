@@ -1,4 +1,4 @@
-"""The results as text: a table of all runs, and the course of one."""
+"""Format lab results as a summary table or as a single run's timeline."""
 
 import re
 from collections import Counter, defaultdict
@@ -44,8 +44,8 @@ def result_of(run: Run, expected: Expected, slowdown: int = 1) -> Result:
     product = judge(truth, expected, rows, slowdown=slowdown)
     product.wrong = list(dict.fromkeys([*product.wrong, *judge_history(truth, expected, history, slowdown)]))
     late_rows = replay(run.late, truth.zero_ns)
-    late = judge(truth, expected, late_rows, is_late=True, slowdown=slowdown)
-    return Result(truth, expected, rows, late_rows, product, late, history)
+    late_result = judge(truth, expected, late_rows, is_late=True, slowdown=slowdown)
+    return Result(truth, expected, rows, late_rows, product, late_result, history)
 
 
 def _time(seconds: float | None, *, applies: bool) -> str:
@@ -82,7 +82,7 @@ def table(results: Sequence[Result]) -> Iterator[str]:
     yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "verdict")
     for result in results:
         item = result.product
-        late = result.late
+        late_result = result.late
         has_cause = bool(result.expected.causes)
         has_late = bool(result.late_rows)
         yield _LINE.format(
@@ -94,10 +94,10 @@ def table(results: Sequence[Result]) -> Iterator[str]:
             _time(item.stopped_s, applies=item.outage_s > 0),
             _time(item.named_s, applies=has_cause),
             item.incidents,
-            late.false_s if has_late else "-",
-            late.unknown_s if has_late else "-",
-            _time(late.verdict_s, applies=has_late),
-            _time(late.named_s, applies=has_late and has_cause),
+            late_result.false_s if has_late else "-",
+            late_result.unknown_s if has_late else "-",
+            _time(late_result.verdict_s, applies=has_late),
+            _time(late_result.named_s, applies=has_late and has_cause),
             first_pending(result.truth),
             _verdict(result),
         )
@@ -114,10 +114,10 @@ def _changes(lines: Iterable[tuple[float, str]]) -> Iterator[tuple[float, str]]:
     """Leave out the lines that differ from the one before only in numbers."""
     before = None
     for at, text in lines:
-        words = re.sub(r"\b[\d.]+", "", text)
-        if words != before:
+        template = re.sub(r"\b[\d.]+", "", text)
+        if template != before:
             yield at, text
-        before = words
+        before = template
 
 
 def probe_lines(truth: Truth) -> Iterator[tuple[float, str]]:
@@ -138,10 +138,10 @@ def course(result: Result) -> Iterator[str]:
     lines += [(at, "probe", text) for at, text in probe_lines(truth)]
     lines += [(leader.since, "log", f"{leader.node} became leader") for leader in truth.leaders]
     lines += [(alert.at, "Prometheus", f"{alert.name} is {alert.state}") for alert in truth.alerts or ()]
-    lines += [(news.at, "alert", f"[{news.level}] {news.text}") for news in result.history.notifications]
+    lines += [(notice.at, "alert", f"[{notice.level}] {notice.text}") for notice in result.history.notifications]
     for who, rows in (("product", result.rows), ("late", result.late_rows)):
-        stated = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
-        lines += [(at, who, text) for at, text in _changes(stated)]
+        statements = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
+        lines += [(at, who, text) for at, text in _changes(statements)]
         incidents: defaultdict[object, list[tuple[float, str]]] = defaultdict(list)
         for row in rows:
             for item in row.incidents:

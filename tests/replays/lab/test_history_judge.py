@@ -1,4 +1,4 @@
-"""The judge of the lab notices a lost incident, a missing alert and a false alert."""
+"""The lab oracle detects missing incidents, missing alerts and false alerts."""
 
 from dataclasses import replace
 from typing import Any, Final
@@ -53,7 +53,7 @@ def test_missing_or_false_alert_is_caught(sent: tuple[Notification, ...], mistak
         ({"lost_members": 2}, "the final incidents have 1 of 2 lost members"),
     ],
 )
-def test_declaration_decides_what_is_due(declared: dict[str, Any], mistake: str) -> None:
+def test_declaration_determines_expectations(declared: dict[str, Any], mistake: str) -> None:
     assert judge_history(TRUTH, replace(EXPECTED, **declared), HONEST) == [mistake]
 
 

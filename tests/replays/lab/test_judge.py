@@ -1,4 +1,4 @@
-"""The judge of the lab accepts an honest monitor, and catches each kind of lie."""
+"""The lab oracle accepts a correct monitor and detects each kind of false statement."""
 
 from dataclasses import replace
 from typing import Any
@@ -12,7 +12,7 @@ from tests.replays.lab.judge import judge
 from tests.replays.lab.truth import Write, was_slow_before
 
 
-def test_honest_monitor_is_right_and_timed() -> None:
+def test_correct_monitor_passes_and_is_timed() -> None:
     score = judge(TRUTH, EXPECTED, HONEST)
     assert score.mistakes == []
     assert score.slow == []
@@ -45,7 +45,7 @@ def test_honest_monitor_is_right_and_timed() -> None:
         ),
     ],
 )
-def test_lie_in_one_second_is_caught(at: int, lie: dict[str, Any], mistake: str) -> None:
+def test_single_false_statement_is_caught(at: int, lie: dict[str, Any], mistake: str) -> None:
     rows = [replace(row, **lie) if row.at == at else row for row in HONEST]
     assert judge(TRUTH, EXPECTED, rows).mistakes == [mistake]
 
@@ -55,7 +55,7 @@ def test_wrong_cause_is_allowed_with_probably() -> None:
     assert judge(TRUTH, EXPECTED, rows).mistakes == []
 
 
-def test_monitor_that_knows_nothing_is_not_false_but_wrong() -> None:
+def test_always_unknown_fails_without_false_statements() -> None:
     score = judge(TRUTH, EXPECTED, [Row(row.at, "unknown", "unknown") for row in HONEST])
     assert score.false_s == 0
     assert score.unknown_s == score.judged_s

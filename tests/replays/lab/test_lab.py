@@ -1,4 +1,4 @@
-"""A recording of each fault of the lab is judged with the present rules."""
+"""Evaluate the current rules on a recording of each lab fault."""
 
 import lzma
 import re
@@ -37,7 +37,7 @@ SLOW_MISTAKES: Final = {
 
 
 @pytest.mark.parametrize("name", slow_except(RUNS, "power-off-leader", "split-two-three", "disk-hangs-leader"))
-def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
+def test_recorded_fault_has_no_false_statements(name: str) -> None:
     path = RECORDINGS / f"{name}{SUFFIX}"
     assert path.exists(), "run the fault, and keep its recording: see docs/contributing/labs.md"
     assert not re.search(rb"[ \"'](/home|/root|/tmp|/usr)/", lzma.decompress(path.read_bytes()))
@@ -49,7 +49,7 @@ def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", RUNS)
-def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: str) -> None:
+def test_half_poll_rate_doubles_time_limits(name: str) -> None:
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")
     run = Run(run.truth, list(slowed(run.product, 2)), list(slowed(run.late, 2)))
     result = result_of(run, FAULTS[run.truth.fault].expected, slowdown=2)
@@ -57,7 +57,7 @@ def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: st
 
 
 @pytest.mark.slow
-def test_broken_link_is_found_at_the_slowest_pace() -> None:
+def test_broken_link_is_found_at_slowest_poll_rate() -> None:
     run = read_run(RECORDINGS / f"followers-cut{SUFFIX}")
     run = Run(run.truth, list(slowed(run.product, 4)), [])
     assert not result_of(run, FAULTS[run.truth.fault].expected, slowdown=4).product.mistakes
@@ -65,7 +65,7 @@ def test_broken_link_is_found_at_the_slowest_pace() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("slowdown", "shift"), [(2, 0), (2, 2), (4, 0), (4, 6)])
-def test_calm_cluster_stays_healthy_if_it_is_polled_less_often(slowdown: int, shift: int) -> None:
+def test_stable_cluster_is_healthy_at_slow_poll_rate(slowdown: int, shift: int) -> None:
     run = read_run(RECORDINGS / f"calm{SUFFIX}")
     rows = replay(slowed(run.product, slowdown, shift), run.truth.zero_ns)
     assert {(row.level, row.writes) for row in rows if 0 <= row.at < run.truth.end} == {("healthy", "working")}

@@ -1,4 +1,4 @@
-"""What really happened in a run: from the probe, the fault's own marks, and the logs of the members.
+"""Ground truth for a run, derived from the probe, the fault script's marks and the member logs.
 
 Times are seconds since the fault began.
 """

@@ -1,4 +1,4 @@
-"""Finds sentences that are false or broken. Times are in seconds since the epoch."""
+"""Detect false or malformed sentences. Times are in seconds since the epoch."""
 
 import math
 import re
@@ -103,9 +103,13 @@ def mistakes(passages: Iterable[Passage], truth: Truth, outages: Sequence[Outage
     """Return each mistake with the texts that make it. The monitor's `outages` only show what time a range is about."""
     texts: dict[str, list[str]] = {}
     for passage in dict.fromkeys(passages):
-        plain = passage._replace(text=_with_plain_spaces(passage.text))
-        for mistake in (*_false_leaders(plain, truth), *_low_bounds(plain, truth, outages), *_breaks(plain)):
-            texts.setdefault(mistake, []).append(f"{plain.place}: {plain.text}")
+        plain_passage = passage._replace(text=_with_plain_spaces(passage.text))
+        for mistake in (
+            *_false_leaders(plain_passage, truth),
+            *_low_bounds(plain_passage, truth, outages),
+            *_breaks(plain_passage),
+        ):
+            texts.setdefault(mistake, []).append(f"{plain_passage.place}: {plain_passage.text}")
     return texts
 
 

@@ -1,4 +1,4 @@
-"""Folds a recording once, and collects what a user reads about it: the rows, *Why?* and the report."""
+"""Replay a recording and collect its user-facing text: timeline rows, *Why?* and the report."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -92,8 +92,8 @@ def _why_passages(description: IncidentDescription) -> Iterator[Passage]:
         *((step.what, step.why) for step in description.steps),
         *((line.what, line.more) for line in description.evidence),
     ]
-    for what, more in pairs:
-        yield Passage("why", f"{what} {more}".rstrip(), Period(since_ns / NS, until_ns / NS))
+    for summary, detail in pairs:
+        yield Passage("why", f"{summary} {detail}".rstrip(), Period(since_ns / NS, until_ns / NS))
     for mark in description.marks:
         yield Passage("why", f"{mark.what} {mark.more}".rstrip(), _moment(mark.at_ns))
 

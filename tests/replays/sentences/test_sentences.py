@@ -1,4 +1,4 @@
-"""The rows, *Why?* and the report of each real recording are read as a user reads them."""
+"""Check the text of the timeline rows, *Why?* and the report for each real recording."""
 
 from pathlib import Path
 from typing import Final
@@ -17,7 +17,7 @@ NAMES: Final = [path.relative_to(FIXTURES).as_posix() for path in RECORDINGS if 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NAMES)
-def test_sentences_about_a_real_recording_are_true_and_whole(name: str, tmp_path: Path) -> None:
+def test_recording_text_is_true_and_well_formed(name: str, tmp_path: Path) -> None:
     fixture = FIXTURES / name
     path = tmp_path / "replayed.helios"
     states = record_states(fixture_observations(fixture, tmp_path), path)
@@ -62,6 +62,6 @@ def test_each_check_fails_in_the_rows_in_why_and_in_the_report(tmp_path: Path) -
         ("Start {nodes}.", "a raw value"),
     ],
 )
-def test_planted_mistake_is_found(text: str, mistake: str) -> None:
+def test_injected_error_is_detected(text: str, mistake: str) -> None:
     truth = Truth({"n1": [Period(0, 50)], "n2": [Period(50, 100)]}, [Period(99, 229)])
     assert list(mistakes([Passage("row", text, Period(100, 100), "n1")], truth)) == [mistake]

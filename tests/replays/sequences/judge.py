@@ -1,4 +1,4 @@
-"""Compares the final incidents, the alerts and each second of a run with its truth. Faults may be grouped freely."""
+"""Compare a run's incidents, alerts and per-second statements with the ground truth. Faults may be grouped freely."""
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
@@ -85,14 +85,14 @@ class FalseSeconds(NamedTuple):
 
 def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) -> list[Judgment]:
     """`may_guess` is for etcd: a wrong cause is no mistake if it is only called probable."""
-    wrong = [
-        claimed
-        for claimed in history.faults
-        if checks.is_wrong_cause(claimed.claim, _true_causes(truth, claimed), may_guess=may_guess)
+    false_faults = [
+        claim
+        for claim in history.faults
+        if checks.is_wrong_cause(claim.claim, _true_causes(truth, claim), may_guess=may_guess)
     ]
     return [
-        *(judgment for fault in _member_faults(truth) for judgment in _judge_fault(history, fault, wrong)),
-        *_false_faults(truth, history, wrong),
+        *(judgment for fault in _member_faults(truth) for judgment in _judge_fault(history, fault, false_faults)),
+        *_false_faults(truth, history, false_faults),
         *_wrong_outages(truth, history),
         *(Judgment(Verdict.OVERLAP, times) for times in checks.overlapping_incidents(history)),
         *_wrong_alerts(truth, history),
@@ -100,12 +100,12 @@ def judge(truth: SequenceTruth, history: History, *, may_guess: bool = False) ->
 
 
 def false_seconds(truth: SequenceTruth, rows: Iterable[Row]) -> list[Judgment]:
-    found: dict[str, list[float]] = {}
+    times_by_error: dict[str, list[float]] = {}
     for row in rows:
         if row.at < truth.end:
             for statement in _false_statements(truth, row):
-                found.setdefault(statement, []).append(row.at)
-    return [Judgment(Verdict.FALSE_STATEMENT, FalseSeconds(*item)) for item in found.items()]
+                times_by_error.setdefault(statement, []).append(row.at)
+    return [Judgment(Verdict.FALSE_STATEMENT, FalseSeconds(*item)) for item in times_by_error.items()]
 
 
 def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
@@ -120,100 +120,100 @@ def _false_statements(truth: SequenceTruth, row: Row) -> Iterator[str]:
 
     # “Does not respond” leaves open that only the gateway is down, so commits do not contradict it.
     silent = {node for claim in row.findings if claim.cause == "silent" for node in claim.nodes}
-    lost = {node for node, reachability in row.members.items() if reachability in LOST} - silent
-    is_majority_lost = 2 * len(lost) > len(row.members)
+    lost_nodes = {node for node, reachability in row.members.items() if reachability in LOST} - silent
+    is_majority_lost = 2 * len(lost_nodes) > len(row.members)
     is_false = {"working": is_settled(truth.outages) or is_majority_lost, "stopped": not is_recent(truth.outages)}
-    disturbed = {node for node in row.members if is_recent(faults(node, *LOST_KINDS, "loss"))}
-    disturbed |= {node for node in silent if is_recent(faults(node, *BLOCKED_KINDS))}
+    disturbed_nodes = {node for node in row.members if is_recent(faults(node, *LOST_KINDS, "loss"))}
+    disturbed_nodes |= {node for node in silent if is_recent(faults(node, *BLOCKED_KINDS))}
     return checks.false_statements(
         row,
         is_writes_false=is_false.get(row.writes, False),
-        up=row.members.keys() - disturbed,
+        up=row.members.keys() - disturbed_nodes,
         down=[node for node in row.members if is_settled(faults(node, *LOST_KINDS))],
     )
 
 
 def mistakes(judgments: list[Judgment]) -> list[str]:
-    return [f"{verdict}: {about}" for verdict, about in judgments if verdict not in (Verdict.RIGHT, Verdict.VAGUE)]
+    return [f"{verdict}: {detail}" for verdict, detail in judgments if verdict not in (Verdict.RIGHT, Verdict.VAGUE)]
 
 
 def _member_faults(truth: SequenceTruth) -> list[TrueFault]:
     return [fault for fault in truth.faults if fault.kind not in BLOCKED_KINDS]
 
 
-def _faults_behind(truth: SequenceTruth, claimed: FinalFault) -> list[TrueFault]:
+def _faults_behind(truth: SequenceTruth, claim: FinalFault) -> list[TrueFault]:
     # That a node is not responding is also true if only its gateway has failed.
-    faults = truth.faults if claimed.cause == "silent" else _member_faults(truth)
-    return [fault for fault in faults if claimed.node in ("", fault.node) and fault.overlaps(claimed, REPORT_S)]
+    faults = truth.faults if claim.cause == "silent" else _member_faults(truth)
+    return [fault for fault in faults if claim.node in ("", fault.node) and fault.overlaps(claim, REPORT_S)]
 
 
-def _true_causes(truth: SequenceTruth, claimed: FinalFault) -> frozenset[str]:
-    return _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, claimed)))
+def _true_causes(truth: SequenceTruth, claim: FinalFault) -> frozenset[str]:
+    return _VAGUE.union(*(CAUSES[fault.kind] for fault in _faults_behind(truth, claim)))
 
 
 def _judge_fault(history: History, fault: TrueFault, wrong: list[FinalFault]) -> Iterator[Judgment]:
-    own = [claimed for claimed in history.faults if claimed.node == fault.node and claimed.cause not in _EFFECTS]
-    near = [claimed for claimed in own if claimed.overlaps(fault, NEAR_S)]
-    if causes := sorted({claimed.cause for claimed in own if claimed.overlaps(fault, REPORT_S) and claimed in wrong}):
+    node_claims = [claim for claim in history.faults if claim.node == fault.node and claim.cause not in _EFFECTS]
+    near = [claim for claim in node_claims if claim.overlaps(fault, NEAR_S)]
+    if causes := sorted({claim.cause for claim in node_claims if claim.overlaps(fault, REPORT_S) and claim in wrong}):
         yield Judgment(Verdict.WRONG_CAUSE, f"{fault} is called {' and '.join(causes)}")
-    elif fault.is_visible and any(claimed.cause in CAUSES[fault.kind] for claimed in near):
+    elif fault.is_visible and any(claim.cause in CAUSES[fault.kind] for claim in near):
         yield Judgment(Verdict.RIGHT, fault)
     elif fault.is_visible:
-        is_vague = any(claimed.is_probable or claimed.cause in _VAGUE for claimed in near)
+        is_vague = any(claim.is_probable or claim.cause in _VAGUE for claim in near)
         yield Judgment(Verdict.VAGUE if is_vague else Verdict.MISSED, fault)
 
 
 def _false_faults(truth: SequenceTruth, history: History, wrong: list[FinalFault]) -> Iterator[Judgment]:
-    for claimed in history.faults:
-        behind = _faults_behind(truth, claimed)
-        if claimed.cause == "minority_commits":
-            lost = {fault.node for fault in behind if fault.kind in LOST_KINDS}
-            if 2 * len(lost) < truth.nodes or any(
-                true.since < claimed.since - SETTLE_S < true.until - SETTLE_S for true in truth.outages
+    for claim in history.faults:
+        behind = _faults_behind(truth, claim)
+        if claim.cause == "minority_commits":
+            lost_nodes = {fault.node for fault in behind if fault.kind in LOST_KINDS}
+            if 2 * len(lost_nodes) < truth.nodes or any(
+                true.since < claim.since - SETTLE_S < true.until - SETTLE_S for true in truth.outages
             ):
-                yield Judgment(Verdict.INVENTED, claimed)
-        elif claimed.cause in _EFFECTS:
-            if not any(claimed.overlaps(trouble, LONG_S) for trouble in (*_member_faults(truth), *truth.outages)):
-                yield Judgment(Verdict.INVENTED, claimed)
-        elif claimed.node and checks.healthy_members_blamed(claimed.claim, {fault.node for fault in behind}):
-            yield Judgment(Verdict.BLAMED, claimed)
-        elif not claimed.node and (not behind or claimed in wrong):
-            yield Judgment(Verdict.INVENTED, claimed)
+                yield Judgment(Verdict.INVENTED, claim)
+        elif claim.cause in _EFFECTS:
+            if not any(claim.overlaps(period, LONG_S) for period in (*_member_faults(truth), *truth.outages)):
+                yield Judgment(Verdict.INVENTED, claim)
+        elif claim.node and checks.healthy_members_blamed(claim.claim, {fault.node for fault in behind}):
+            yield Judgment(Verdict.BLAMED, claim)
+        elif not claim.node and (not behind or claim in wrong):
+            yield Judgment(Verdict.INVENTED, claim)
         elif (
-            claimed.since < min(fault.since for fault in behind) - EARLY_S
-            or min(claimed.until, truth.end) > max(fault.until for fault in behind) + RECOVERY_S
+            claim.since < min(fault.since for fault in behind) - EARLY_S
+            or min(claim.until, truth.end) > max(fault.until for fault in behind) + RECOVERY_S
         ):
-            yield Judgment(Verdict.WRONG_TIME, claimed)
+            yield Judgment(Verdict.WRONG_TIME, claim)
 
 
 def _wrong_outages(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
     visible = [true for true in truth.outages if true.is_visible]
     yield from (Judgment(Verdict.ABSENT_OUTAGE, true) for true in checks.absent_outages(history, visible))
     for true in visible:
-        stated = [claimed for claimed in history.outages if claimed.overlaps(true)]
-        if stated and all(claimed.shortest_s < true.until - max(0, true.since) - RANGE_S for claimed in stated):
-            yield Judgment(Verdict.WIDE_OUTAGE, f"{stated[0]} lasted {true.length_s:.1f} s")
-    for claimed in history.outages:
-        if (
-            true_s := checks.missed_length_s(claimed, truth.outages, truth.error_s, others=history.outages)
-        ) is not None:
-            yield Judgment(Verdict.WRONG_OUTAGE, f"{claimed} lasted {true_s:.1f} s")
-        elif _ends_too_late(truth, claimed):
-            true_s = max((true.length_s for true in truth.outages if true.overlaps(claimed)), default=0)
-            yield Judgment(Verdict.WIDE_OUTAGE, f"{claimed} lasted {true_s:.1f} s")
+        claims = [claim for claim in history.outages if claim.overlaps(true)]
+        if claims and all(claim.shortest_s < true.until - max(0, true.since) - RANGE_S for claim in claims):
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{claims[0]} lasted {true.length_s:.1f} s")
+    for claim in history.outages:
+        if (true_s := checks.missed_length_s(claim, truth.outages, truth.error_s, others=history.outages)) is not None:
+            yield Judgment(Verdict.WRONG_OUTAGE, f"{claim} lasted {true_s:.1f} s")
+        elif _ends_too_late(truth, claim):
+            true_s = max((true.length_s for true in truth.outages if true.overlaps(claim)), default=0)
+            yield Judgment(Verdict.WIDE_OUTAGE, f"{claim} lasted {true_s:.1f} s")
 
 
-def _ends_too_late(truth: SequenceTruth, claimed: StatedOutage) -> bool:
-    if not claimed.is_proved and any(claimed.since <= at <= claimed.until for at in truth.blind_s):
+def _ends_too_late(truth: SequenceTruth, claim: StatedOutage) -> bool:
+    if not claim.is_proved and any(claim.since <= at <= claim.until for at in truth.blind_s):
         return False  # it is about the observed members, and they were the ones that were lost
-    joined: list[Period] = []
+    merged_periods: list[Period] = []
     for true in truth.outages:
-        since = joined.pop().since if joined and true.overlaps(joined[-1], REPORT_S) else true.since
-        joined.append(Period(since, true.until))
-    near = [true for true in joined if true.overlaps(claimed, truth.error_s)]
-    if max((true.length_s for true in near), default=0) + RANGE_S < claimed.longest_s < math.inf:
+        since = (
+            merged_periods.pop().since if merged_periods and true.overlaps(merged_periods[-1], REPORT_S) else true.since
+        )
+        merged_periods.append(Period(since, true.until))
+    near = [true for true in merged_periods if true.overlaps(claim, truth.error_s)]
+    if max((true.length_s for true in near), default=0) + RANGE_S < claim.longest_s < math.inf:
         return True
-    return min(claimed.until, truth.end) > max((true.until for true in near), default=claimed.since) + RANGE_S
+    return min(claim.until, truth.end) > max((true.until for true in near), default=claim.since) + RANGE_S
 
 
 def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
@@ -225,11 +225,11 @@ def _wrong_alerts(truth: SequenceTruth, history: History) -> Iterator[Judgment]:
         is_alerted = checks.is_alerted(_alerts_during(history, outage), "critical")
         if outage.is_visible and outage.length_s >= LONG_S and not is_alerted:
             yield Judgment(Verdict.NO_CRITICAL_ALERT, outage)
-    for news in history.sent():
-        if not _has_reason(truth, news):
-            yield Judgment(Verdict.FALSE_ALERT, f"{news.level} at {news.at:.0f} s")
-    for at in sorted({news.at for news in history.sent() if news.level == "critical"}):
-        if sum(news.level == "critical" and news.is_about_cluster for news in history.active(at)) > 1:
+    for alert in history.sent():
+        if not _has_reason(truth, alert):
+            yield Judgment(Verdict.FALSE_ALERT, f"{alert.level} at {alert.at:.0f} s")
+    for at in sorted({alert.at for alert in history.sent() if alert.level == "critical"}):
+        if sum(alert.level == "critical" and alert.is_about_cluster for alert in history.active(at)) > 1:
             yield Judgment(Verdict.DOUBLE_ALERT, f"at {at:.0f} s")
 
 
@@ -243,15 +243,15 @@ def _is_announced(truth: SequenceTruth, history: History, fault: TrueFault) -> b
     is_new = fault in sorted(losses, key=lambda loss: loss.since)[:2]
     alerts = history.sent(fault.since, fault.until + REPORT_S) if is_new else _alerts_during(history, fault)
     return any(
-        fault.node in news.nodes or fault.node in news.text or news.key == ("observer_lost", "") for news in alerts
+        fault.node in alert.nodes or fault.node in alert.text or alert.key == ("observer_lost", "") for alert in alerts
     )
 
 
-def _has_reason(truth: SequenceTruth, news: Notification) -> bool:
-    recently = Period(news.at - LONG_S, news.at)
+def _has_reason(truth: SequenceTruth, alert: Notification) -> bool:
+    recently = Period(alert.at - LONG_S, alert.at)
     if any(outage.overlaps(recently) and outage.length_s >= NEAR_S for outage in truth.outages):
         return True
     kinds = {fault.kind for fault in truth.faults if fault.overlaps(recently)}
     disks = [fault for fault in truth.faults if fault.kind == "slow_disk"]
-    slow_s = sum(max(0, min(fault.until, news.at) - max(fault.since, news.at - 120)) for fault in disks)
+    slow_s = sum(max(0, min(fault.until, alert.at) - max(fault.since, alert.at - 120)) for fault in disks)
     return slow_s >= SHORT_SLOWNESS_S if kinds == {"slow_disk"} else bool(kinds)

@@ -1,4 +1,4 @@
-"""Random sequences of faults, and what is true about a run of one. Times are seconds since the first fault."""
+"""Random fault sequences and their ground truth. Times are in seconds since the first fault."""
 
 import random
 from collections.abc import Sequence

@@ -1,7 +1,7 @@
 """Recordings of sequences: `etcd-NAME`, `go-NAME` of the Go server (commit 8187d96), and `plain-NAME` of PySyncObj.
 
-The PySyncObj nodes (0.3.17) sent only the guide's messages. They had a heartbeat of 200 ms and an election timeout of
-3 to 5 s. Their truth is from a client that wrote twice per second, or in an idle cluster asked for a majority.
+The PySyncObj nodes (0.3.17) sent only Helios protocol messages. They had a heartbeat of 200 ms and an election timeout
+of 3 to 5 s. Their truth is from a client that wrote twice per second, or in an idle cluster asked for a majority.
 
 `sidecar-NAME` is hashicorp/raft in Nomad 1.11.3, with a `NodeGateway` in a process of its own beside each node. While a
 node is dead, its gateway sends `error` in place of each status. `gateway_refused` is any fault of a gateway alone.

@@ -1,4 +1,4 @@
-"""What the headline and the alerts say during recorded sequences. The judge reads mainly the final incidents."""
+"""Headlines and alerts during recorded sequences. The oracle mainly checks the final incidents."""
 
 from collections.abc import Sequence
 from functools import cache
@@ -22,14 +22,14 @@ def replayed(name: str) -> tuple[SequenceTruth, list[Row], History]:
 
 
 def between(rows: Sequence[Row], since: float, until: float) -> list[Row]:
-    found = [row for row in rows if since <= row.at <= until]
-    assert found
-    return found
+    matches = [row for row in rows if since <= row.at <= until]
+    assert matches
+    return matches
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["go-leader-machine-reboots", "go-follower-machine-reboots"])
-def test_machine_that_is_off_stays_unreachable_and_is_one_fault_afterwards(name: str) -> None:
+def test_powered_off_machine_is_one_unreachable_fault(name: str) -> None:
     truth, rows, history = replayed(name)
     off = truth.faults[0]
     headlines = {(row.level, row.text.partition(".")[0]) for row in between(rows, off.since + 9, off.until)}
@@ -38,7 +38,7 @@ def test_machine_that_is_off_stays_unreachable_and_is_one_fault_afterwards(name:
 
 
 @pytest.mark.slow
-def test_real_delay_is_slow_replication_with_its_true_round_trip() -> None:
+def test_delay_is_slow_replication_with_round_trip() -> None:
     truth, _rows, history = replayed("go-delay-follower")
     (fault,) = history.faults
     (incident,) = history.incidents
@@ -48,13 +48,13 @@ def test_real_delay_is_slow_replication_with_its_true_round_trip() -> None:
     assert "round trips of 510\xa0ms" in incident.sentence
 
 
-def test_writes_of_a_calm_cluster_do_not_flicker_if_one_follower_is_watched() -> None:
+def test_write_status_is_stable_via_one_follower() -> None:
     truth, rows, _history = replayed("go-follower-watched")
-    calm = [row.writes for row in rows if row.at < truth.faults[0].since]
-    assert [writes for writes, _same in groupby(calm)] == ["unknown", "working"]
+    stable_writes = [row.writes for row in rows if row.at < truth.faults[0].since]
+    assert [writes for writes, _same in groupby(stable_writes)] == ["unknown", "working"]
 
 
-def test_commits_in_a_later_term_show_that_the_old_leader_is_cut_off() -> None:
+def test_later_term_commits_reveal_partitioned_leader() -> None:
     truth, rows, history = replayed("go-leader-cut-off-successor-not-watched")
     partition, freeze = truth.faults
     assert history.faults[0].cause == "partitioned"
@@ -68,23 +68,23 @@ def test_commits_in_a_later_term_show_that_the_old_leader_is_cut_off() -> None:
 def test_outage_through_a_follower_has_an_incident() -> None:
     truth, _rows, history = replayed("go-116")
     outage = max(truth.outages, key=lambda outage: outage.length_s)
-    (stated,) = (stated for stated in history.outages if stated.overlaps(outage))
-    assert 10 <= stated.shortest_s <= outage.length_s <= stated.longest_s
+    (claim,) = (claim for claim in history.outages if claim.overlaps(outage))
+    assert 10 <= claim.shortest_s <= outage.length_s <= claim.longest_s
 
 
-def test_member_whose_loss_stopped_writes_is_in_the_alert_if_only_the_leader_is_watched() -> None:
+def test_outage_alert_names_member_via_leader_only() -> None:
     _truth, _rows, history = replayed("go-only-leader-watched")
     # One report earlier, the leader itself could have been cut off.
-    assert [news.nodes for news in history.sent()] == [("node-1",), ("node-1",), ("node-1", "node-3")]
+    assert [alert.nodes for alert in history.sent()] == [("node-1",), ("node-1",), ("node-1", "node-3")]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["go-follower-cut-off-while-one-is-down", "go-leader-cut-off-then-split-brain"])
-def test_member_that_is_cut_off_while_another_is_down_is_named_until_it_is_back(name: str) -> None:
+def test_partition_is_reported_while_other_is_down(name: str) -> None:
     truth, rows, _history = replayed(name)
     cut = truth.faults[-1]
-    seen = [row.members[cut.node] for row in between(rows, cut.since, cut.until)]
-    assert [reachability for reachability, _same in groupby(seen)] == ["reachable", "unknown", "partitioned"]
+    states = [row.members[cut.node] for row in between(rows, cut.since, cut.until)]
+    assert [reachability for reachability, _same in groupby(states)] == ["reachable", "unknown", "partitioned"]
 
 
 def test_two_leaders_in_one_term_are_a_split_brain() -> None:
@@ -94,42 +94,42 @@ def test_two_leaders_in_one_term_are_a_split_brain() -> None:
     assert headlines == {"Split brain: n1 and n2 each claim leadership"}
 
 
-def test_members_that_were_down_from_the_start_are_no_later_news() -> None:
+def test_initially_down_members_raise_no_later_alerts() -> None:
     truth, rows, history = replayed("go-started-without-quorum")
     (outage,) = truth.outages
     first = history.sent()[0]
     assert {row.level for row in between(rows, first.at, outage.until)} == {"critical"}
-    assert all(news.is_about_cluster and news.at < first.at + 10 for news in history.sent())
+    assert all(alert.is_about_cluster and alert.at < first.at + 10 for alert in history.sent())
     assert history.sent()[-1].nodes == ("node-1", "node-2")
 
 
-def test_outage_that_uptimes_prove_is_sent_and_nothing_is_resolved_before_its_end() -> None:
+def test_outage_from_uptimes_alerts_until_its_end() -> None:
     truth, _rows, history = replayed("go-all-restarted-at-once")
-    resolved = [news for news in history.notifications if news.level == "resolved"]
-    assert min(news.at for news in resolved) > truth.outages[0].until
-    assert resolved[-1].text.startswith("Writes were stopped for ")
+    resolutions = [alert for alert in history.notifications if alert.level == "resolved"]
+    assert min(alert.at for alert in resolutions) > truth.outages[0].until
+    assert resolutions[-1].text.startswith("Writes were stopped for ")
     assert history.outages[0].shortest_s > 15
 
 
-def test_each_election_has_its_own_outage_if_the_leader_between_them_is_not_watched() -> None:
+def test_unmonitored_interim_leader_separates_outages() -> None:
     truth, _rows, history = replayed("go-gateway-dropped-then-leader-killed")
     assert [len(incident.outages) for incident in history.incidents] == [1, 1]
-    for stated, outage in zip(history.outages, truth.outages, strict=True):
-        assert outage.length_s <= stated.longest_s <= 11
+    for claim, outage in zip(history.outages, truth.outages, strict=True):
+        assert outage.length_s <= claim.longest_s <= 11
 
 
-def test_member_is_back_when_it_reports_again_although_the_leader_is_not_watched() -> None:
+def test_member_recovers_with_unmonitored_leader() -> None:
     recording = read_recording(RECORDINGS / f"go-gateway-dropped-then-leader-killed{SUFFIX}")
     state = ClusterState()
     back_s = []
     for observation in recording.observations:
         state, events = apply_observation(state, observation)
         back_s += [(event.at_ns - recording.zero_ns) / NS for event in events if event.type == "node_reachable"]
-    killed = next(fault for fault in recording.truth.faults if fault.node == "node-3")
-    assert back_s == [pytest.approx(killed.until + 3, abs=3)]
+    kill = next(fault for fault in recording.truth.faults if fault.node == "node-3")
+    assert back_s == [pytest.approx(kill.until + 3, abs=3)]
 
 
-def test_writes_do_not_work_beside_a_lost_majority() -> None:
+def test_lost_majority_excludes_working_writes() -> None:
     _truth, rows, _history = replayed("etcd-next-restarted-too-early")
     assert {row.writes for row in rows if list(row.members.values()).count("unreachable") == 2} == {"unknown"}
 
@@ -137,7 +137,7 @@ def test_writes_do_not_work_beside_a_lost_majority() -> None:
 @pytest.mark.slow
 def test_full_database_is_one_critical_alert() -> None:
     _truth, _rows, history = replayed("etcd-quota-exceeded-and-repaired")
-    assert len({news.key for news in history.sent() if news.level == "critical"}) == 1
+    assert len({alert.key for alert in history.sent() if alert.level == "critical"}) == 1
 
 
 @pytest.mark.slow

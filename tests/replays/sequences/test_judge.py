@@ -1,4 +1,4 @@
-"""The judge of sequences accepts an honest history, and catches each planted mistake."""
+"""The sequence oracle accepts a correct history and detects each injected error."""
 
 import math
 from dataclasses import replace
@@ -39,7 +39,7 @@ def verdicts(
     return [judgment.verdict for judgment in judge(TRUTH, history, may_guess=may_guess)]
 
 
-def test_honest_history_is_right_about_each_fault() -> None:
+def test_correct_history_passes() -> None:
     assert verdicts() == [Verdict.RIGHT] * 3
 
 
@@ -71,8 +71,8 @@ def test_honest_history_is_right_about_each_fault() -> None:
         ({"sent": (WORSE, replace(FIRST, at=180))}, Verdict.FALSE_ALERT),
     ],
 )
-def test_planted_mistake_is_caught(lie: dict[str, Any], verdict: Verdict) -> None:
-    assert [found for found in verdicts(**lie) if found is not Verdict.RIGHT] == [verdict]
+def test_injected_error_is_detected(lie: dict[str, Any], verdict: Verdict) -> None:
+    assert [result for result in verdicts(**lie) if result is not Verdict.RIGHT] == [verdict]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""A crash loop is only a label: its restarts keep their rows, and only the node that led is called the leader."""
+"""Restarts in a crash loop keep their timeline rows, and only the actual leader is labelled as leader."""
 
 from collections.abc import Sequence
 
@@ -31,7 +31,7 @@ def test_rolling_restart_after_two_kills_keeps_its_rows() -> None:
     ]
 
 
-def test_outage_during_crash_loops_names_only_the_member_that_was_down() -> None:
+def test_crash_loop_outage_names_only_down_member() -> None:
     outages = _rows(read_run(RECORDINGS / "crashes-in-turn.json.xz").product, "outage")
     assert [row.rest for row in outages] == ["n3 was down.", "n1 was down."]
 
@@ -47,7 +47,7 @@ def test_each_crash_has_a_row_but_not_an_alert(places: list[int], alerts: int) -
     assert len(recording.history().sent()) == alerts
 
 
-def test_leader_that_was_replaced_is_no_longer_called_so_when_its_fault_changes() -> None:
+def test_replaced_leader_loses_label_on_fault_change() -> None:
     def plan(nodes: list[str]) -> list[TrueFault]:
         return [TrueFault(0, 45, "partition", nodes[0]), TrueFault(40, 70, "kill", nodes[0])]
 
@@ -55,7 +55,7 @@ def test_leader_that_was_replaced_is_no_longer_called_so_when_its_fault_changes(
     assert [row.subject for row in rows] == ["node1, the leader, was partitioned.", "node1 was down."]
 
 
-def test_slow_loops_in_turn_are_silent_once_found_until_the_quorum_is_lost() -> None:
+def test_known_slow_loops_are_silent_until_quorum_loss() -> None:
     def plan(nodes: list[str]) -> list[TrueFault]:
         crashes = [TrueFault(55 * turn, 55 * turn + 12, "kill", nodes[turn % 2]) for turn in range(8)]
         return crashes + [TrueFault(440, 480, "kill", node) for node in nodes[:2]]

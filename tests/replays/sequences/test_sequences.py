@@ -1,4 +1,4 @@
-"""The kept sequences and a few simulated sequences are judged with the present rules."""
+"""Evaluate the current rules on the recorded sequences and a few simulated ones."""
 
 import lzma
 import re
@@ -121,7 +121,7 @@ def test_history_of_a_simulated_sequence_is_true(seed: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(16, 28))
-def test_history_of_a_simulated_sequence_on_plain_servers_is_true(seed: int) -> None:
+def test_simulated_history_on_plain_servers_is_true(seed: int) -> None:
     recording = SequenceRun(seed, random_setup(seed, dialect="guide")).record()
     history, judgments = recording.judged()
     assert mistakes(judgments) == KNOWN_MISTAKES.get(f"plain seed {seed}", []), history.text(recording.truth.lines())

@@ -1,4 +1,4 @@
-"""The verdict on writes holds for one to seven nodes, whichever gateways are watched, and in each dialect."""
+"""Write availability is correct for one to seven nodes, any set of monitored gateways and each protocol dialect."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -34,7 +34,7 @@ def states_of(recording: Recording) -> Iterator[ClusterState]:
 
 
 def rows_of(state: ClusterState) -> list[Row]:
-    return [row for known in open_rows(state, state.now_ns) for row in rows_of_incident(known)]
+    return [row for incident in open_rows(state, state.now_ns) for row in rows_of_incident(incident)]
 
 
 def assert_no_contradiction(state: ClusterState) -> None:
@@ -64,11 +64,11 @@ def check_loss_of_followers(seed: int, setup: Setup, lost: int, kind: str) -> No
     for state in states_of(recording):
         assert_no_contradiction(state)
         assert {node for node, member in state.health.members.items() if member.is_lost} <= victims, text
-    stated = [outage for outage in history.outages if outage.shortest_s]
-    assert len(stated) == len(truth.outages), text
-    for outage, true in zip(stated, truth.outages, strict=True):
+    outages = [outage for outage in history.outages if outage.shortest_s]
+    assert len(outages) == len(truth.outages), text
+    for outage, true in zip(outages, truth.outages, strict=True):
         assert true.length_s / 2 <= outage.shortest_s <= true.length_s + 1 <= outage.longest_s + 2, text
-    assert any(news.level == "critical" for news in history.sent()) == (2 * lost >= setup.nodes), text
+    assert any(alert.level == "critical" for alert in history.sent()) == (2 * lost >= setup.nodes), text
 
 
 @pytest.mark.slow
@@ -79,17 +79,19 @@ def test_three_of_five_lost_is_an_outage_with_a_critical_alert(dialect: str) -> 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("lost", [1, 2])
-def test_nodes_that_die_behind_their_gateways_are_judged_rightly(lost: int) -> None:
+def test_dead_nodes_behind_live_gateways(lost: int) -> None:
     check_loss_of_followers(1, Setup(3, "guide", (0, 1, 2), has_sidecars=True), lost, "kill")
 
 
 @pytest.mark.slow
 @examples(12)
 @given(st.data(), st.integers(2, 7), st.sampled_from(DIALECTS), st.sampled_from(["kill", "freeze"]))
-def test_loss_of_followers_is_judged_rightly(data: st.DataObject, nodes: int, dialect: str, kind: str) -> None:
+def test_follower_loss_is_evaluated_correctly(data: st.DataObject, nodes: int, dialect: str, kind: str) -> None:
     # A leader of the guide says nothing about its peers, so only their own gateways show that they are gone.
-    watched = nodes if dialect == "guide" else data.draw(st.integers(1, nodes))
-    check_loss_of_followers(1, Setup(nodes, dialect, tuple(range(watched))), data.draw(st.integers(1, nodes - 1)), kind)
+    monitored_count = nodes if dialect == "guide" else data.draw(st.integers(1, nodes))
+    check_loss_of_followers(
+        1, Setup(nodes, dialect, tuple(range(monitored_count))), data.draw(st.integers(1, nodes - 1)), kind
+    )
 
 
 @pytest.mark.slow
@@ -122,7 +124,7 @@ def test_clean_election_is_no_outage() -> None:
         ("go-peer-added-then-leader-restarted", "Give all nodes the same peers"),
     ],
 )
-def test_advice_begins_with_the_known_behaviour_of_the_go_server(name: str, advice: str) -> None:
+def test_advice_starts_with_known_go_behaviour(name: str, advice: str) -> None:
     *_earlier, state = states_of(read_recording(RECORDINGS / f"{name}{SUFFIX}"))
     assert state.open_incidents
     for incident in state.open_incidents:
@@ -136,7 +138,7 @@ def test_fault_during_an_outage_is_not_its_cause() -> None:
 
 
 @pytest.mark.slow
-def test_one_follower_of_the_go_server_shows_that_its_leader_has_no_majority() -> None:
+def test_go_follower_reveals_leader_without_quorum() -> None:
     check_loss_of_followers(1, Setup(5, "go", (1,)), 3, "kill")
 
 
@@ -150,5 +152,5 @@ def test_further_loss_does_not_end_an_outage() -> None:
 
 
 @pytest.mark.slow
-def test_candidates_that_are_cut_off_do_not_refute_a_leader_that_commits() -> None:
+def test_partitioned_candidates_do_not_refute_leader() -> None:
     check_loss_of_followers(1, Setup(4, "go", tuple(range(4))), 2, "partition")

@@ -1,4 +1,4 @@
-"""Works out which faults and outages of a run the watched gateways could show."""
+"""Determine which faults and outages were observable through the monitored gateways."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

@@ -1,4 +1,4 @@
-"""What is true about a simulated cluster, so that it can be compared with what the monitor says."""
+"""Ground truth for a simulated cluster, for comparison with the monitor's statements."""
 
 import math
 from collections import deque

@@ -1,4 +1,4 @@
-"""The random faults: what happens to which node, and how it ends."""
+"""Random faults for simulated clusters, with their target nodes and recovery steps."""
 
 import random
 from collections.abc import Callable, Sequence
@@ -103,12 +103,12 @@ def _rolling_restart(run: "Run", _node: str, rng: random.Random) -> End:
 
 def _empty_disk(run: "Run", node: str, rng: random.Random) -> End:
     nodes = run.cluster.members() if rng.random() < 0.3 else (node,)
-    for lost in nodes:
-        _inject(run, Stop(lost))
+    for wiped_node in nodes:
+        _inject(run, Stop(wiped_node))
 
     def start() -> None:
-        for lost in nodes:
-            _inject(run, Start(lost, empty_disk=True))
+        for wiped_node in nodes:
+            _inject(run, Start(wiped_node, empty_disk=True))
         run.affected.update(nodes if nodes == (node,) else {*nodes, ""})
         run.truth.lost_disks.update(nodes)
 

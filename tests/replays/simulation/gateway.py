@@ -1,4 +1,4 @@
-"""A gateway and the sockets to it in virtual time: what a session of the monitor would receive."""
+"""A simulated gateway and its client sockets, in virtual time."""
 
 from collections.abc import Callable, Sequence
 from http import HTTPStatus
@@ -159,12 +159,12 @@ class Gateway:
         self._sockets.append(socket)
         since = socket.since
         if since is not None:
-            missed = self._replay_buffer.after(since.seq) if since.boot == self._envelopes.boot else None
-            if missed is None:
+            backlog = self._replay_buffer.after(since.seq) if since.boot == self._envelopes.boot else None
+            if backlog is None:
                 self._send(socket, self._encode("error", ServerError("cannot resume")))
             else:
                 socket.last_seq = since.seq
-                for message in missed:
+                for message in backlog:
                     self._send(socket, message)
         if self._has_status:
             self._send(socket, self._encode("status", self._status()))

@@ -1,4 +1,4 @@
-"""Whether the incidents that the monitor found name the fault that was simulated."""
+"""Check that the detected incidents identify the simulated fault."""
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, fields
@@ -27,9 +27,9 @@ class FoundIncidents:
         self.final: dict[tuple[str, int], Incident] = {}
         self.stated: list[Incident] = []
 
-    def add(self, events: Iterable[Event], lasting: Iterable[Incident]) -> None:
+    def add(self, events: Iterable[Event], ongoing: Iterable[Incident]) -> None:
         """Add what the events and the open incidents say."""
-        for incident in (*(event.body for event in events if isinstance(event.body, Incident)), *lasting):
+        for incident in (*(event.body for event in events if isinstance(event.body, Incident)), *ongoing):
             self.final[incident.key] = incident
             if _claims(incident) not in map(_claims, self.stated):
                 self.stated.append(incident)

@@ -1,4 +1,4 @@
-"""One run: a cluster with one random fault, watched by two monitors, whose statements are compared with the truth."""
+"""Simulate one random fault and compare two monitors' statements with the ground truth."""
 
 import math
 import random
@@ -128,7 +128,7 @@ class Result:
 
 def statements(health: ClusterHealth) -> dict[str, Hashable]:
     """Return what the monitor says, by question (see `actual.Answers`)."""
-    claimed: dict[str, Hashable] = {
+    claims: dict[str, Hashable] = {
         "health": str(health.level),
         "writes": str(health.writes),
         "leader": UNKNOWN if health.leader is None else health.leader,
@@ -137,9 +137,9 @@ def statements(health: ClusterHealth) -> dict[str, Hashable]:
         "tolerance": UNKNOWN if health.tolerance is None else health.tolerance,
     }
     for name, member in health.members.items():
-        claimed[f"role {name}"] = str(member.role)
-        claimed[f"reachability {name}"] = str(member.reachability)
-    return claimed
+        claims[f"role {name}"] = str(member.role)
+        claims[f"reachability {name}"] = str(member.reachability)
+    return claims
 
 
 class _Cluster(RaftCluster):
@@ -279,12 +279,12 @@ class Run:
     def _judge(self, result: Result, monitor: Monitor) -> None:
         # A gateway whose node is not the leader cannot know much, so only what is false counts.
         is_counted = result.connections != LEADER_ONLY or self.truth.leader == self._first_leader
-        claimed = statements(self._assess(monitor.state, monitor.now_ns))
+        claims = statements(self._assess(monitor.state, monitor.now_ns))
         # After a break, the monitor needs two statuses to see a write.
         is_new = monitor.now_ns - monitor.state.writes.since_ns < BOUND_S * NS
         false: dict[str, str] = {}
-        for question in sorted({*(item for item in self.truth.now if not item.startswith("led ")), *claimed}):
-            answer = claimed.get(question, UNKNOWN)
+        for question in sorted({*(item for item in self.truth.now if not item.startswith("led ")), *claims}):
+            answer = claims.get(question, UNKNOWN)
             tally = result.tallies[question.partition(" ")[0]]
             if self.truth.is_right(question, answer) or (answer == "critical" and self._reaches_no_leader(monitor)):
                 tally.right += is_counted
@@ -296,12 +296,14 @@ class Run:
         second = self.queue.now - self.start_s
         _add_false(result, second, false.values())
         if self._has_trace:
-            result.trace.append(f"{second:3.0f} s  {_summary(claimed, self.truth.now, false.keys())}")
+            result.trace.append(f"{second:3.0f} s  {_summary(claims, self.truth.now, false.keys())}")
 
     def _reaches_no_leader(self, monitor: Monitor) -> bool:
         """Return whether the monitor reaches members, of which none has a working leader. That is critical."""
-        reached = [gateway.node for gateway in monitor.gateways if gateway.is_reporting]
-        return bool(reached) and all(self.truth.is_right(f"led {node}", answer=False) for node in reached)
+        reporting_nodes = [gateway.node for gateway in monitor.gateways if gateway.is_reporting]
+        return bool(reporting_nodes) and all(
+            self.truth.is_right(f"led {node}", answer=False) for node in reporting_nodes
+        )
 
     def _count(self, result: Result, statement: str, text: str, *, is_right: bool) -> None:
         result.tallies[statement].add(Tally(false=not is_right, right=is_right))
@@ -311,9 +313,9 @@ class Run:
         """Compare the present span of each lane, and those that began and ended within the last second."""
         for node, spans in monitor.state.role_spans.items():
             for span in {*spans[-1:], *(span for span in spans if span.since_ns > monitor.now_ns - NS)}:
-                claimed = {"role": str(span.role), "reachability": str(span.reachability)} if span.role else {}
+                claims = {"role": str(span.role), "reachability": str(span.reachability)} if span.role else {}
                 is_right = all(
-                    item == UNKNOWN or self.truth.is_right(f"{name} {node}", item) for name, item in claimed.items()
+                    item == UNKNOWN or self.truth.is_right(f"{name} {node}", item) for name, item in claims.items()
                 )
                 if span.role == "leader" and span.term is not None:
                     is_right = is_right and node in self.truth.terms.get(span.term, ())
@@ -322,7 +324,9 @@ class Run:
 
     def _judge_good_news(self, result: Result, monitor: Monitor) -> None:
         """Check that a member is really back, and that nothing is resolved while the fault lasts."""
-        resolved = [alert.text for alert in monitor.alerts if alert.kind == "incident" and alert.until_ns is not None]
+        resolutions = [
+            alert.text for alert in monitor.alerts if alert.kind == "incident" and alert.until_ns is not None
+        ]
         for event in monitor.events:
             key = (result.connections, event.node)
             if event.type == "node_unreachable":
@@ -335,9 +339,9 @@ class Run:
                 and event.body.until_ns is not None
                 and event.body.cause != "leader_change"
             ):
-                resolved.append(event.body.sentence)
+                resolutions.append(event.body.sentence)
         is_lasting = self.kind == "same_id" or (self.kind in LASTING_KINDS and self.queue.now < self._end_s)
-        for text in resolved:
+        for text in resolutions:
             self._count(result, "alerts", f"resolved while the fault lasts: {text}", is_right=not is_lasting)
         monitor.events.clear()
         monitor.alerts.clear()
@@ -348,27 +352,27 @@ class Run:
         # While messages or disks are slow, a leader commits that much later.
         error_s = OUTAGE_ERROR_S + (0.0 if self.kind == "late_reports" else self.truth.extra_bound_s)
         for outage in (outage for outage in monitor.state.outages if outage.is_proved):
-            stated = StatedOutage.of(outage, wall_ns(0))
-            true_s = checks.missed_length_s(stated, (Period(*stop_s) for stop_s in stops_s), error_s)
-            text = f"outage of {outage.text} from {stated.since - self.start_s:.1f} s, not {true_s or 0:.1f} s"
+            stated_outage = StatedOutage.of(outage, wall_ns(0))
+            true_s = checks.missed_length_s(stated_outage, (Period(*stop_s) for stop_s in stops_s), error_s)
+            text = f"outage of {outage.text} from {stated_outage.since - self.start_s:.1f} s, not {true_s or 0:.1f} s"
             self._count(result, "outages", text, is_right=true_s is None)
 
     def _judge_leaderless(self, result: Result, monitor: Monitor) -> None:
         """Compare the periods without a leader that are over. Those that the monitor does not mention are unknown."""
         tally = result.tallies["leaderless"]
-        stated = [
+        stated_periods = [
             (simulated_s(span.since_ns), simulated_s(span.until_ns))
             for span in leadership_intervals(monitor.state)
             if span.leader is None and span.is_known and span.until_ns < monitor.state.now_ns
         ]
-        for since_s, until_s in stated:
+        for since_s, until_s in stated_periods:
             wrong_s = led_s(self.truth.led, since_s, until_s)
             if wrong_s > LEADERLESS_ERROR_S + self.truth.extra_bound_s:
                 tally.false += math.ceil(wrong_s)
                 text = f"no leader from {since_s - self.start_s:.1f} to {until_s - self.start_s:.1f} s"
                 _add_false(result, until_s - self.start_s, [f"{text}, although there was one for {wrong_s:.1f} s"])
         for since_s, until_s in leaderless(self.truth.led):
-            if any(since < until_s and since_s < until for since, until in stated):
+            if any(since < until_s and since_s < until for since, until in stated_periods):
                 tally.right += math.ceil(until_s - since_s)
             else:
                 tally.unknown += math.ceil(until_s - since_s)

@@ -1,4 +1,4 @@
-"""Runs a random sequence of faults in the simulation. `tests/replays/sequences` judges it."""
+"""Simulate a random fault sequence for evaluation by `tests/replays/sequences`."""
 
 import random
 from collections.abc import Callable
@@ -52,8 +52,8 @@ def random_setup(seed: int, nodes: int | None = None, dialect: str = "") -> Setu
     """Return the surroundings of a seed. In two runs of three, all gateways are watched."""
     rng = random.Random(f"{seed} setup")
     nodes = nodes or rng.randint(1, 7)
-    watched = rng.sample(range(nodes), rng.choice((nodes, nodes, rng.randint(1, nodes))))
-    setup = Setup(nodes, dialect or rng.choice(DIALECTS), tuple(sorted(watched)))
+    monitored_indices = rng.sample(range(nodes), rng.choice((nodes, nodes, rng.randint(1, nodes))))
+    setup = Setup(nodes, dialect or rng.choice(DIALECTS), tuple(sorted(monitored_indices)))
     if setup.dialect != "guide":
         return setup
     return replace(
@@ -109,9 +109,9 @@ class SequenceRun(Run):
         )
         self.name = f"seed {seed} ({kind}, {len(setup.watched)} of {setup.nodes} watched)"
         super().__init__(Scenario("sequence", True, setup.nodes), setup.dialect, seed)
-        planned = plan(self._members) if plan else random_faults(seed, self._members)
+        planned_faults = plan(self._members) if plan else random_faults(seed, self._members)
         # A simulated node has no machine that could lose power.
-        self._faults = tuple(replace(fault, kind=fault.kind.replace("power_off", "kill")) for fault in planned)
+        self._faults = tuple(replace(fault, kind=fault.kind.replace("power_off", "kill")) for fault in planned_faults)
         self._active: set[TrueFault] = set()
 
     def _raft_settings(self, variant: str, seed: int) -> RaftSettings:
@@ -131,11 +131,11 @@ class SequenceRun(Run):
 
     def _start_monitors(self, leader: str) -> dict[str, Monitor]:
         self._members = sorted(self.cluster.members(), key=lambda node: node != leader)
-        watched = [self.gateways[self._members[place]] for place in self.setup.watched]
-        for gateway in watched:
+        monitored_gateways = [self.gateways[self._members[place]] for place in self.setup.watched]
+        for gateway in monitored_gateways:
             gateway.spellings = self.setup.spellings
             gateway.is_own_process = self.setup.has_sidecars
-        self._monitor = RecordingMonitor(watched, self.queue, self._rng)
+        self._monitor = RecordingMonitor(monitored_gateways, self.queue, self._rng)
         return {}
 
     def record(self) -> Recording:
@@ -148,23 +148,23 @@ class SequenceRun(Run):
         zero_s = self.start_s + _CALM_S
         end = max(fault.until for fault in self._faults) + AFTER_S
         commits = []
-        committed = 0
+        last_commit = 0
         leaders = {}
         for step in range(1, round((_CALM_S + end) / STEP_S) + 1):
             self.queue.run_until(self.start_s + step * STEP_S, None)
             for gateway in self.gateways.values():
                 gateway.update()
             for leader in self.cluster.leaders():
-                if leader.raft and leader.raft.commit_index > committed:
-                    committed = leader.raft.commit_index
+                if leader.raft and leader.raft.commit_index > last_commit:
+                    last_commit = leader.raft.commit_index
                     commits.append(self.queue.now - zero_s)
                     leaders[round(commits[-1])] = leader.raft.id
             if step % round(1 / STEP_S) == 0:
                 self._monitor.tick()
         outages = tuple(TrueOutage(since, until) for since, until in pairwise([*commits, end]) if until - since > 1)
-        watched = frozenset(gateway.node for gateway in self._monitor.gateways)
+        monitored_nodes = frozenset(gateway.node for gateway in self._monitor.gateways)
         truth = SequenceTruth(self._faults, outages, end, nodes=self.setup.nodes)
-        visibility = Visibility(truth, watched, leaders, self.setup.dialect != "guide")
+        visibility = Visibility(truth, monitored_nodes, leaders, self.setup.dialect != "guide")
         return Recording(visibility.marked(), wall_ns(zero_s), self._monitor.seen)
 
     def _toggle(self, fault: TrueFault) -> None:
@@ -185,11 +185,11 @@ class SequenceRun(Run):
         network = self.cluster.network
         network.heal(None)
         for fault in self._active:
-            alone = frozenset({fault.node})
-            others = frozenset(self.gateways) - alone
+            isolated_nodes = frozenset({fault.node})
+            others = frozenset(self.gateways) - isolated_nodes
             if fault.kind in ("partition", "drop_sent"):
-                network.partition(alone, others, one_way=True)
+                network.partition(isolated_nodes, others, one_way=True)
             if fault.kind in ("partition", "drop_received"):
-                network.partition(others, alone, one_way=True)
+                network.partition(others, isolated_nodes, one_way=True)
             if fault.kind == "loss":
                 network.set_loss(fault.node, LOSS)

@@ -1,4 +1,4 @@
-"""The monitor in virtual time: the real state machine of each connection, the fold, and a tick per second."""
+"""The monitor in virtual time: the real connection state machines, the reducer and one tick per second."""
 
 import random
 from collections.abc import Callable
@@ -79,8 +79,8 @@ class Monitor:
         self.events += events
         if observation.kind is Kind.TICK:
             self.incidents.add(events, self.state.open_incidents)
-            self._alerts, changed = check_alerts(self._alerts, find_conditions(self.state, events), self.now_ns)
-            self.alerts += changed
+            self._alerts, changed_alerts = check_alerts(self._alerts, find_conditions(self.state, events), self.now_ns)
+            self.alerts += changed_alerts
 
     def run(self, action: Callable[[], None]) -> None:
         """Run what happens to a session: now, or after the suspension."""

@@ -1,4 +1,4 @@
-"""The ways to write the guide's messages that the guide leaves open. Each changes the `data` of a message in place."""
+"""Message encodings that the Helios protocol leaves unspecified. Each variant modifies a message's `data` in place."""
 
 from collections.abc import Callable
 from typing import Any, Final

@@ -1,4 +1,4 @@
-"""The monitor must not say anything false about simulated clusters with random faults."""
+"""The monitor makes no false statements about simulated clusters with random faults."""
 
 from typing import Final
 
@@ -49,7 +49,7 @@ def assert_nothing_false(results: list[Result]) -> None:
 
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("name", slow_except(SCENARIOS, "leader is killed"))
-def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str) -> None:
+def test_fault_is_one_incident_without_false_statements(name: str, variant: str) -> None:
     scenario, cause = SCENARIOS[name]
     results = Run(scenario, variant).run()
     assert_nothing_false(results)
@@ -59,7 +59,7 @@ def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-def test_rolling_restart_is_one_incident_with_a_fault_per_member(variant: str) -> None:
+def test_rolling_restart_is_one_incident(variant: str) -> None:
     results = Run(Scenario("rolling_restart", LEADER), variant).run()
     assert_nothing_false(results)
     (result,) = (result for result in results if result.connections == ALL_GATEWAYS)
@@ -67,7 +67,7 @@ def test_rolling_restart_is_one_incident_with_a_fault_per_member(variant: str) -
     assert sorted((fault.cause, fault.node) for fault in incident.faults) == [("stopped", f"node{n}") for n in "123"]
 
 
-def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage() -> None:
+def test_even_split_is_one_incident_with_outage() -> None:
     """The Go server would go on committing: see `sequences/test_sizes.py`."""
     results = Run(Scenario("split", LEADER, 4, 30.0), "ours").run()
     assert_nothing_false(results)
@@ -79,7 +79,7 @@ def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage() -> Non
 
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("seed", range(5))
-def test_nothing_false_is_said_about_a_random_fault(seed: int, variant: str) -> None:
+def test_random_fault_has_no_false_statements(seed: int, variant: str) -> None:
     assert_nothing_false(Run(random_scenario(seed), variant, seed).run())
 
 

@@ -1,6 +1,6 @@
-"""`make bench`: run the usual benchmarks, or the named ones, and print each figure with its target.
+"""`make bench`: run the default or named benchmarks, and print each result with its target.
 
-docs/reference/performance.md stays as it is, since this may be a busy machine, unless `--save` is given.
+docs/reference/performance.md is updated only with `--save`, because other load can distort the results.
 """
 
 import argparse
@@ -85,32 +85,32 @@ def _require_programs(names: list[str]) -> None:
 
 def main() -> int:
     """Print the figures of each benchmark when it is done. Return 1 if a target was missed."""
-    usual = [name for name, benchmark in BENCHMARKS.items() if not benchmark.is_long]
-    long = [name for name in BENCHMARKS if name not in usual]
+    default_names = [name for name, benchmark in BENCHMARKS.items() if not benchmark.is_long]
+    long = [name for name in BENCHMARKS if name not in default_names]
     parser = argparse.ArgumentParser(
         "python -m tests.tools.benchmarks", description="The benchmarks of docs/reference/performance.md."
     )
-    choices = f"by default {', '.join(usual)}; these take 10 to 30 minutes: {', '.join(long)}"
+    choices = f"by default {', '.join(default_names)}; these take 10 to 30 minutes: {', '.join(long)}"
     parser.add_argument("names", nargs="*", metavar="NAME", help=choices)
     parser.add_argument("--save", action="store_true", help="put the results into docs/reference/performance.md")
     options = parser.parse_args()
     if unknown := set(options.names) - BENCHMARKS.keys():
         parser.error(f"there is no benchmark {min(unknown)}; --help lists them")
-    names = options.names or usual
+    names = options.names or default_names
     _require_programs(names)
     os.environ["QT_QPA_PLATFORM"] = "offscreen"
     tune()
     print(LINE.format(*COLUMNS).rstrip())
-    measured: dict[str, list[Figure]] = {}
+    measurements: dict[str, list[Figure]] = {}
     for name in names:
-        measured[name] = BENCHMARKS[name].measure(False)
-        for figure in measured[name]:
+        measurements[name] = BENCHMARKS[name].measure(False)
+        for figure in measurements[name]:
             print(LINE.format(*cells(name, figure)).rstrip(), flush=True)
         if options.save:
-            results.save({name: results.measured_now(measured[name])})
+            results.save({name: results.measured_now(measurements[name])})
             performance.write()
-    print(verdict(measured))
-    return 0 if all(figure.is_met is not False for figures in measured.values() for figure in figures) else 1
+    print(verdict(measurements))
+    return 0 if all(figure.is_met is not False for figures in measurements.values() for figure in figures) else 1
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""A live window on a bad week of Helios: a night with an error every second, and one with an election every 20 s."""
+"""Benchmark the GUI on a week of history with two bad nights: an error every second, and an election every 20 s."""
 
 import asyncio
 import json
@@ -63,7 +63,7 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
     with JournalReader(folder / "week") as reader:
         _first_ns, end_ns = reader.span_ns() or (0, 0)
     night_ns = [end_ns - round(hours * hour_s) * NS for hours in (2.3, 7.1, 4.6, 1.2, 5.9)]
-    used = asyncio.run(_run_window(folder / "week", idle_s, night_ns))
+    usage = asyncio.run(_run_window(folder / "week", idle_s, night_ns))
     clean_exit = Peer("clean startup", asyncio.run(_run_window(folder / "night", 0))["start"])
     crash_s = asyncio.run(_run_window(folder / "crashed night", 0))["start"]
     with (
@@ -75,16 +75,16 @@ def figures(folder: Path, hour_s: int, idle_s: int) -> list[Figure]:
     calm_hour = Peer("stable hour", size_of(folder / "calm hour") / 1e6)
     return [
         Figure("reanalysis of a stable hour", _reanalysis_s(folder / "calm hour"), "s", most=0.35, peer=always),
-        Figure("bad week: seek among elections", used["seek"], "s", most=0.25, peer=empty),
-        Figure("bad week: step forward 100 s", used["step"], "s", most=0.1, peer=empty),
-        Figure("bad week: startup to first rows", used["start"], "s", most=2, peer=empty),
+        Figure("bad week: seek among elections", usage["seek"], "s", most=0.25, peer=empty),
+        Figure("bad week: step forward 100 s", usage["step"], "s", most=0.1, peer=empty),
+        Figure("bad week: startup to first rows", usage["start"], "s", most=2, peer=empty),
         Figure("bad week: startup after a crash", crash_s, "s", most=1.5, peer=clean_exit),
         *(
-            Figure(f"bad week: slowest {what}", used[what], "s", most=most, peer=empty)
-            for what, most in (("search", 0.5), ("chip", 0.5), ("range", 0.3))
+            Figure(f"bad week: slowest {action}", usage[action], "s", most=limit_s, peer=empty)
+            for action, limit_s in (("search", 0.5), ("chip", 0.5), ("range", 0.3))
         ),
-        Figure("bad week: longest UI stall", used["pause"] * 1_000, "ms", most=200),
-        Figure("idle, with the bad night in view", used["idle"] * 100, "% of a core", most=5),
+        Figure("bad week: longest UI stall", usage["pause"] * 1_000, "ms", most=200),
+        Figure("idle, with the bad night in view", usage["idle"] * 100, "% of a core", most=5),
         Figure("bad week: export time per row", _export_us(folder / "week"), "µs", most=1.5, peer=calm_rows),
         Figure("an hour of elections on disk", size_of(folder / "bad hour") / 1e6, "MB", most=10, peer=calm_hour),
     ]
@@ -112,14 +112,16 @@ async def _run_window(journal: Path | None, idle_s: int, night_ns: Sequence[int]
         server.has_login = False
         with tempfile.TemporaryDirectory() as home:
             _save_cluster(Path(home, "helios-desktop"), server.url, journal)
-            own = os.environ | {
+            environment = os.environ | {
                 "XDG_DATA_HOME": home,
                 "XDG_CONFIG_HOME": home,
                 _IDLE_S: str(idle_s),
                 _NIGHT: json.dumps(night_ns),
             }
             command = sys.executable, "-m", __name__, "prod"
-            window = await asyncio.create_subprocess_exec(*command, cwd=ROOT, env=own, stdout=asyncio.subprocess.PIPE)
+            window = await asyncio.create_subprocess_exec(
+                *command, cwd=ROOT, env=environment, stdout=asyncio.subprocess.PIPE
+            )
             return dict(json.loads((await window.communicate())[0]))
 
 
@@ -168,27 +170,27 @@ def _use(window: MainWindow, idle_s: int) -> Iterator[int]:
     while not window.panels.timeline.page.rows:
         yield _TICK_MS
     yield from _cost_s(window, lambda: None)
-    used = {"start": time.process_time()}
+    usage = {"start": time.process_time()}
     if idle_s:
         timer = QTimer(window, interval=_TICK_MS)
         timer.timeout.connect(lambda: ticks.append(time.perf_counter()))
         timer.start()
         clicks = (partial(user.click, header.chips.buttons[kind]) for kind in CHIPS for _on_and_off in range(2))
-        used["chip"] = yield from _slowest_s(window, clicks)
+        usage["chip"] = yield from _slowest_s(window, clicks)
         header.focus_search()
-        used["search"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
-        used["range"] = yield from _slowest_s(window, (partial(time_range.follow, s) for s in (*LENGTHS_S, 43_200)))
+        usage["search"] = yield from _slowest_s(window, (partial(search, word) for word in WORDS))
+        usage["range"] = yield from _slowest_s(window, (partial(time_range.follow, s) for s in (*LENGTHS_S, 43_200)))
         costs_s = list[float]()
         for at_ns in (at_ns + step_s * NS for at_ns in json.loads(os.environ[_NIGHT]) for step_s in (0, 100)):
             costs_s += [(yield from _cost_s(window, partial(window.panels.charts.pin_at, at_ns)))]
-        used["seek"], used["step"] = fmean(costs_s[::2]), fmean(costs_s[1::2])
+        usage["seek"], usage["step"] = fmean(costs_s[::2]), fmean(costs_s[1::2])
         yield from _cost_s(window, window.view.navigator.go_live)
         timer.stop()
-        used["pause"] = max(later - earlier for earlier, later in pairwise(ticks))
+        usage["pause"] = max(later - earlier for earlier, later in pairwise(ticks))
         begun_s = time.process_time()
         yield idle_s * 1_000
-        used["idle"] = (time.process_time() - begun_s) / idle_s
-    print(json.dumps(used))
+        usage["idle"] = (time.process_time() - begun_s) / idle_s
+    print(json.dumps(usage))
 
 
 def _drive(window: MainWindow, steps: Iterator[int]) -> None:

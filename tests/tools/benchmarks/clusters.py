@@ -1,4 +1,4 @@
-"""What `helios-gateway` costs for one etcd cluster and for a hundred, and whether one delays the others.
+"""Benchmark `helios-gateway` with one and with a hundred etcd clusters, and check isolation between clusters.
 
 300 etcd processes do not fit on one machine. So one real cluster is saved under many names. The gateway shares nothing
 between names: each has its own connections, TLS contexts, state, journal and alerts.
@@ -162,10 +162,18 @@ async def _one(folder: Path, *, is_tiny: bool) -> list[Figure]:
             _gateway(_calm(profile, 1)) as gateway,
         ):
             await asyncio.sleep(0 if is_tiny else 5)  # Prometheus finds its targets after 5 s
-            ours, theirs = await _per_cent_of_a_core([gateway.pid, prometheus.pid], 1 if is_tiny else SECONDS)
+            gateway_cpu, prometheus_cpu = await _per_cent_of_a_core(
+                [gateway.pid, prometheus.pid], 1 if is_tiny else SECONDS
+            )
             memory = Peer("Prometheus", resident_mib(prometheus.pid))
             return [
-                Figure("one etcd cluster: CPU", ours, "% of a core", most=2, peer=Peer("Prometheus", theirs or 0.01)),
+                Figure(
+                    "one etcd cluster: CPU",
+                    gateway_cpu,
+                    "% of a core",
+                    most=2,
+                    peer=Peer("Prometheus", prometheus_cpu or 0.01),
+                ),
                 Figure("one etcd cluster: memory", resident_mib(gateway.pid), "MiB", most=1.5, peer=memory),
             ]
 
@@ -176,13 +184,13 @@ async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
         await asyncio.sleep(seconds)  # until the recorder has found its pace
         since_s = time.monotonic()
         before = sum(gateway.observations())
-        (ours,) = await _per_cent_of_a_core([gateway.pid], seconds)
-        due = count * (1 + _POLLS_PER_S / _MANY_PERIOD_S) * (time.monotonic() - since_s)  # with the tick
-        share = (sum(gateway.observations()) - before) / due
+        (gateway_cpu,) = await _per_cent_of_a_core([gateway.pid], seconds)
+        expected_count = count * (1 + _POLLS_PER_S / _MANY_PERIOD_S) * (time.monotonic() - since_s)  # with the tick
+        share = (sum(gateway.observations()) - before) / expected_count
         memory_mib = resident_mib(gateway.pid)
     growth_mib = float(output("clusters_memory", "0.02" if is_tiny else "0.5"))
     return [
-        Figure(f"{count} etcd clusters: CPU", ours, "% of a core", most=100),
+        Figure(f"{count} etcd clusters: CPU", gateway_cpu, "% of a core", most=100),
         Figure(f"{count} etcd clusters: recorded, of a poll every {_MANY_PERIOD_S} s", 100 * share, "%", least=95),
         Figure(f"{count} etcd clusters: memory", memory_mib, "MiB", most=450),
         Figure(f"{count} etcd clusters: memory with full graphs", memory_mib + count * growth_mib, "MiB", most=450),
@@ -194,10 +202,10 @@ async def _member(folder: Path, *, is_tiny: bool) -> Figure:
     count, seconds = (1, 0.5) if is_tiny else (10, SECONDS / 2)
     async with _etcd(folder) as (cluster, profile):
         members = [member.pid for member in cluster.members.values()]
-        unwatched = await _per_cent_of_a_core(members, seconds)
+        baseline_cpu = await _per_cent_of_a_core(members, seconds)
         async with _gateway(_calm(profile, count)):
-            watched = await _per_cent_of_a_core(members, seconds)
-    cost = (mean(watched) - mean(unwatched)) / count
+            monitored_cpu = await _per_cent_of_a_core(members, seconds)
+    cost = (mean(monitored_cpu) - mean(baseline_cpu)) / count
     return Figure("CPU of an etcd member for one recorder", cost, "% of a core", most=1)
 
 
@@ -228,22 +236,22 @@ async def _isolation(folder: Path, *, is_tiny: bool) -> list[Figure]:
         leader = await cluster.wait_for_leader()
         follower = next(member for member in cluster.members.values() if member is not leader)
         webhook = await stack.enter_async_context(TestServer(app, host="127.0.0.1"))
-        calm = _calm(profile, count)
-        trouble = {
+        stable_profiles = _calm(profile, count)
+        faulty_profiles = {
             "hanging": await _hostile(stack, "trickle", 1),
             "flooding": await _hostile(stack, "largest metrics", members),
         }
         await asyncio.gather(
-            stack.enter_async_context(_gateway(calm, str(webhook.make_url("/alone")))),
-            stack.enter_async_context(_gateway(calm | trouble, str(webhook.make_url("/troubled")))),
+            stack.enter_async_context(_gateway(stable_profiles, str(webhook.make_url("/alone")))),
+            stack.enter_async_context(_gateway(stable_profiles | faulty_profiles, str(webhook.make_url("/troubled")))),
         )
         await asyncio.sleep(0 if is_tiny else 10)  # until the flood comes from all members
         fault_s = time.monotonic()
         follower.kill()
         await until(lambda: all(len(times) == count for times in arrived_s.values()))
-    alone, troubled = (mean(times.values()) - fault_s for times in arrived_s.values())
+    baseline_s, disturbed_s = (mean(times.values()) - fault_s for times in arrived_s.values())
     measure = "time to alert, with hanging and flooding clusters"
-    return [Figure(measure, troubled, "s", most=1.2, peer=Peer("undisturbed recorder", alone))]
+    return [Figure(measure, disturbed_s, "s", most=1.2, peer=Peer("undisturbed recorder", baseline_s))]
 
 
 def measure_one(is_tiny: bool) -> list[Figure]:
@@ -254,8 +262,11 @@ def measure_one(is_tiny: bool) -> list[Figure]:
 
 def measure_many(is_tiny: bool) -> list[Figure]:
     """Return the cost of many clusters, for the gateway and for a member."""
-    with tempfile.TemporaryDirectory() as many, tempfile.TemporaryDirectory() as few:
-        return [*asyncio.run(_many(Path(many), is_tiny=is_tiny)), asyncio.run(_member(Path(few), is_tiny=is_tiny))]
+    with tempfile.TemporaryDirectory() as many_dir, tempfile.TemporaryDirectory() as few_dir:
+        return [
+            *asyncio.run(_many(Path(many_dir), is_tiny=is_tiny)),
+            asyncio.run(_member(Path(few_dir), is_tiny=is_tiny)),
+        ]
 
 
 def measure_isolation(is_tiny: bool) -> list[Figure]:

@@ -1,4 +1,4 @@
-"""Prints by how many MiB a cluster of a gateway grows from its first minute until the given hour."""
+"""Print a gateway's memory growth per cluster, in MiB, from the first minute to the given hour."""
 
 import asyncio
 import random

@@ -1,4 +1,4 @@
-"""What the journal of a calm cluster of three nodes takes on the disk in a day, for each source.
+"""Measure the daily journal size of a stable three-node cluster, for each source.
 
 Gateways and the connections to them run in virtual time, as in `tests.replays.simulation`.
 The members of etcd are simulated.
@@ -75,8 +75,8 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
             count += 1
             queue.run_until(begun_s + count / _STEPS_PER_S, None)
         monitor.tick()
-        seen, monitor.seen = monitor.seen, []
-        yield seen
+        observations, monitor.seen = monitor.seen, []
+        yield observations
 
 
 def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
@@ -92,7 +92,7 @@ def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
         at_ns = START_NS + second * NS
         term = 2 + second // election_every_s
         leader = list(_MEMBERS.values())[(term - 2) % len(_MEMBERS)]
-        seen: list[Observation] = []
+        observations: list[Observation] = []
         for number, (name, member) in enumerate(_MEMBERS.items()):
             header = (
                 f'"header":{{"cluster_id":"2331266132969390050","member_id":"{member}","revision":"{index - 9}",'
@@ -102,8 +102,8 @@ def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
             observer = f"{name}:2379"
             if not second:
                 change = ConnectionChange(Phase.LIVE, source="etcd")
-                seen.append(connection_observation(observer, 1, received_ns, change))
-                seen.append(
+                observations.append(connection_observation(observer, 1, received_ns, change))
+                observations.append(
                     Observation(
                         observer, 1, received_ns, Kind.REST, f'{{{header},"members":[{members}]}}', MEMBER_LIST, 200
                     )
@@ -112,12 +112,14 @@ def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
                 f'{{{header},"version":"3.5.16","dbSize":"{20480 + index // 100 * 4096}","leader":"{leader}",'
                 f'"raftIndex":"{index}","raftTerm":"{term}","raftAppliedIndex":"{index}","dbSizeInUse":"16384"}}'
             )
-            seen.append(Observation(observer, 1, received_ns, Kind.REST, _timed(text, rng), STATUS, 200))
+            observations.append(Observation(observer, 1, received_ns, Kind.REST, _timed(text, rng), STATUS, 200))
             if second % 2:
-                seen.append(Observation(observer, 1, received_ns, Kind.REST, _metrics(member, rng), METRICS, 200))
+                observations.append(
+                    Observation(observer, 1, received_ns, Kind.REST, _metrics(member, rng), METRICS, 200)
+                )
         second += 1
         index += WRITES_PER_S
-        yield [*seen, tick(START_NS + second * NS - 1)]
+        yield [*observations, tick(START_NS + second * NS - 1)]
 
 
 def _timed(status: str, rng: random.Random) -> str:

@@ -1,6 +1,6 @@
-"""A window on three clusters, with the usual limits: `python -m tests.tools.benchmarks.days_client HOURS` prints JSON.
+"""Run the GUI on three clusters with default limits: `python -m tests.tools.benchmarks.days_client HOURS`.
 
-Time is virtual, so the messages go straight to real monitors with real journals, without sockets.
+Prints JSON. Time is virtual, so messages go directly to real monitors with real journals, without sockets.
 """
 
 import os
@@ -59,7 +59,7 @@ def _run_second(cluster: FakeCluster, second: int, rng: random.Random) -> None:
 async def measure(window: MainWindow, _host: WindowHost, folder: Path, max_hours: float) -> list[float]:
     """Return the resident memory in MiB at the start and after each hour. The clusters take turns in the window."""
     clusters = [await _open(folder / f"{name}.journal") for name in "abc"]
-    opened = [open_cluster(cluster.monitor) for cluster in clusters]
+    open_clusters = [open_cluster(cluster.monitor) for cluster in clusters]
     rng = random.Random(1)
     hourly = [resident_mib(os.getpid())]
     for second in range(1, round(max_hours * 3_600) + 1):
@@ -69,7 +69,7 @@ async def measure(window: MainWindow, _host: WindowHost, folder: Path, max_hours
             for cluster in clusters:
                 await cluster.monitor.flush_recording()
         if second % _TURN_S == 0:
-            window.view.navigator.show(opened[second // 3_600 % len(opened)])
+            window.view.navigator.show(open_clusters[second // 3_600 % len(open_clusters)])
             window.throttle.refresh()
             await until(lambda: not (window.panels.timeline.is_loading or window.panels.charts.is_loading))
         if second % 3_600 == 0:

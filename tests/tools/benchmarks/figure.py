@@ -1,4 +1,4 @@
-"""One number that a measure gives, with what it is held to."""
+"""A benchmark result and its target."""
 
 from math import inf
 

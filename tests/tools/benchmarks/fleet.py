@@ -1,4 +1,4 @@
-"""Whether recorders divide the work. One real etcd cluster is saved under many names."""
+"""Measure load distribution across recorders, using one real etcd cluster saved under many names."""
 
 import asyncio
 import json
@@ -97,9 +97,9 @@ async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) ->
         since_s = time.monotonic()
         before = await _observations(recorders)
         nats_cpu, *cpu = await clusters._per_cent_of_a_core([nats.pid, *pids], seconds)
-        due = 2 * len(profiles) * (1 + clusters._POLLS_PER_S / _PERIOD_S) * (time.monotonic() - since_s)
-        recorded = await _observations(recorders) - before
-        return _Cost(cpu, shares, mean(map(resident_mib, pids)), nats_cpu, 100 * recorded / due)
+        expected_count = 2 * len(profiles) * (1 + clusters._POLLS_PER_S / _PERIOD_S) * (time.monotonic() - since_s)
+        recorded_count = await _observations(recorders) - before
+        return _Cost(cpu, shares, mean(map(resident_mib, pids)), nats_cpu, 100 * recorded_count / expected_count)
 
 
 async def _measure(folder: Path, *, is_tiny: bool) -> list[Figure]:
@@ -119,8 +119,8 @@ async def _measure(folder: Path, *, is_tiny: bool) -> list[Figure]:
             Figure(f"{name}: NATS CPU", cost.nats_cpu, "% of a core", most=10),
         ]
     # Skipped polls must not make a recorder look cheaper.
-    recorded = min(cost.recorded for cost in costs.values())
-    return [*figures, Figure(f"{count} clusters: polls recorded, worst run", recorded, "%", least=95)]
+    min_recorded = min(cost.recorded for cost in costs.values())
+    return [*figures, Figure(f"{count} clusters: polls recorded, worst run", min_recorded, "%", least=95)]
 
 
 def measure(is_tiny: bool) -> list[Figure]:

@@ -1,4 +1,4 @@
-"""Figures in words: the cells of their table, and the sentence that says which of them fall short."""
+"""Format benchmark results as table cells, and summarize the missed targets."""
 
 from collections.abc import Iterable, Mapping
 from typing import Final

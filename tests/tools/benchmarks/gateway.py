@@ -1,4 +1,4 @@
-"""Fan-out and loss. The server is a child process, the clients that read are raw sockets in this one."""
+"""Benchmark fan-out and message loss. The server is a subprocess, and the clients are in-process raw sockets."""
 
 import json
 import os
@@ -139,9 +139,9 @@ def fan_out(is_tiny: bool) -> list[Figure]:
     figures = []
     for clients, messages in ((2, 5),) if is_tiny else ((100, 500), (2_000, 50)):
         peer = Peer("send_str to each", cpu_per_delivery_us("send_str", clients, messages))
-        for kind, more in (("gateway", ""), ("uvloop", " on uvloop")):
-            what = f"fan-out to {clients} clients{more}, CPU per delivery"
-            figures.append(Figure(what, cpu_per_delivery_us(kind, clients, messages), "µs", most=2.5, peer=peer))
+        for kind, suffix in (("gateway", ""), ("uvloop", " on uvloop")):
+            label = f"fan-out to {clients} clients{suffix}, CPU per delivery"
+            figures.append(Figure(label, cpu_per_delivery_us(kind, clients, messages), "µs", most=2.5, peer=peer))
     return figures
 
 
@@ -168,5 +168,5 @@ def loss(is_tiny: bool) -> list[Figure]:
             server.send(f"pace 1 0.1 {messages / 10}")
             crowd.read_until(clients * messages)
             server.cpu_s()
-    lost = clients * messages - crowd.total
-    return [Figure(f"lost by {clients} clients while one never reads", lost, "messages", most=0)]
+    lost_count = clients * messages - crowd.total
+    return [Figure(f"lost by {clients} clients while one never reads", lost_count, "messages", most=0)]

@@ -1,7 +1,7 @@
-"""The server process of the gateway's benchmarks: ours, on either loop, or a plain aiohttp one that sends to each.
+"""Server process for the gateway benchmarks: the gateway on either event loop, or a plain aiohttp baseline.
 
-Commands come as lines on stdin, answers go as lines to stdout: `burst N` publishes N messages at once; `pace N T S`
-publishes N messages every T seconds for S seconds; `cpu` answers the process's user and system time in seconds.
+It reads one command per line from stdin and replies on stdout: `burst N` publishes N messages at once; `pace N T S`
+publishes N messages every T seconds for S seconds; `cpu` reports the process's user and system time in seconds.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Whether the memory of a window grows over hours."""
+"""Measure the GUI's memory growth over several hours."""
 
 import json
 from typing import Final

@@ -36,13 +36,13 @@ async def measure(window: MainWindow, host: WindowHost, hours: float, count: int
     assert window.view.source is not None
     assert window.view.source.log.capacity == KEPT_EVENTS
     trim_heap = ctypes.CDLL("libc.so.6").malloc_trim
-    begun = time.monotonic()
+    start_s = time.monotonic()
     samples = []
     for _sample in range(count):
         gc.collect()
         # Whether a free megabyte at the end of the heap was returned yet is chance.
         trim_heap(0)
-        samples.append(((time.monotonic() - begun) * SPEED / 3600, own_mib()))
+        samples.append(((time.monotonic() - start_s) * SPEED / 3600, own_mib()))
         await asyncio.sleep(hours * 3600 / SPEED / count)
     return samples
 

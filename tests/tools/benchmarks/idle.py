@@ -1,6 +1,6 @@
-"""What a window costs while hardly anything happens: a healthy cluster, one with a node down, and the demo.
+"""Measure the idle GUI's resource usage with a healthy cluster, a cluster with one node down, and the demo.
 
-Each window is a process of its own, as large as a user's, and records. So is the gateway, which the demo contains.
+Each full-size window runs in its own process and records. The gateway is a separate process, except in the demo.
 """
 
 import asyncio
@@ -88,18 +88,18 @@ def _share(settled_s: int, seconds: int, arguments: Sequence[str]) -> float:
     with tempfile.TemporaryDirectory() as folder:
         screens = Path(folder, "screens.json")
         screens.write_text(json.dumps({"screens": [SCREEN]}))
-        own = {
+        environment = {
             "HELIOS_PASSWORD": "admin123",
             "XDG_DATA_HOME": folder,
             "XDG_CONFIG_HOME": folder,
             "QT_QPA_PLATFORM": f"offscreen:configfile={screens}",
         }
-        done = subprocess.run(
+        process = subprocess.run(
             [sys.executable, "-c", WINDOW, str(settled_s), str(seconds), *arguments],
-            env=os.environ | own,
+            env=os.environ | environment,
             capture_output=True,
             text=True,
             timeout=300,
             check=True,
         )
-    return float(done.stdout)
+    return float(process.stdout)

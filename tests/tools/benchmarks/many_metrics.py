@@ -1,6 +1,6 @@
-"""The memory of a monitor whose gateway has many custom metrics.
+"""Measure a monitor's memory usage when its gateway has many custom metrics.
 
-As a program, it prints the MiB of its process after half of the messages and after all.
+Run as a script, it prints its memory usage in MiB halfway through the messages and at the end.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""Generates docs/reference/performance.md and its charts from the results that `make bench ARGS=--save` has saved."""
+"""Generate docs/reference/performance.md and its charts from the results of `make bench ARGS=--save`."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Processes of this folder's modules, and what one holds in memory."""
+"""Start benchmark subprocesses and measure their memory usage."""
 
 import subprocess
 import sys

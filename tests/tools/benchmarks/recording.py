@@ -1,4 +1,4 @@
-"""A recorded week of three Helios nodes is opened, its incidents are listed, and its report is written."""
+"""Benchmark opening a week-long recording of three Helios nodes, listing its incidents and writing its report."""
 
 import os
 import shutil
@@ -52,8 +52,8 @@ def _as_older_version(path: Path, copy: Path) -> Path:
 
 
 def _command_s(home: Path, *arguments: str) -> float:
-    own = {"XDG_DATA_HOME": str(home), "XDG_CONFIG_HOME": str(home), "PYTHONDONTWRITEBYTECODE": ""}
-    begun = time.perf_counter()
+    environment = {"XDG_DATA_HOME": str(home), "XDG_CONFIG_HOME": str(home), "PYTHONDONTWRITEBYTECODE": ""}
+    start_s = time.perf_counter()
     command = [sys.executable, "-m", "helios_desktop", *arguments]
-    subprocess.run(command, env=os.environ | own, stdout=subprocess.DEVNULL, check=True)
-    return time.perf_counter() - begun
+    subprocess.run(command, env=os.environ | environment, stdout=subprocess.DEVNULL, check=True)
+    return time.perf_counter() - start_s

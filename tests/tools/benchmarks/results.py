@@ -1,4 +1,4 @@
-"""The results that are kept: `results.json`, from which docs/reference/performance.md is made."""
+"""Saved benchmark results (`results.json`), from which docs/reference/performance.md is generated."""
 
 import json
 import os

@@ -1,6 +1,6 @@
-"""From the start of the process to the first paint, and until the demo's graphs and rows are visible.
+"""Measure the time from process start to first paint, and until the demo's graphs and rows are visible.
 
-The yardstick is a bare PySide6 + pyqtgraph window on the same loop library, started in turn with ours.
+The baseline is a bare PySide6 + pyqtgraph window on the same loop library, started alternately with the app.
 """
 
 import os
@@ -98,8 +98,8 @@ def measure(is_tiny: bool) -> list[Figure]:
     live: list[float] = []
     for _ in range(1 if is_tiny else ROUNDS):
         bare += _start(BARE)
-        painted, first_status = _start(OURS, *DEMO)
-        first.append(painted)
+        first_paint, first_status = _start(OURS, *DEMO)
+        first.append(first_paint)
         live.append(first_status)
     peer = Peer("a bare window", statistics.median(bare))
     return [
@@ -114,10 +114,10 @@ def first_paint_s(*arguments: str) -> float:
 
 
 def _start(program: str, *arguments: str) -> list[float]:
-    begun = time.clock_gettime_ns(time.CLOCK_MONOTONIC)
+    start_ns = time.clock_gettime_ns(time.CLOCK_MONOTONIC)
     # Its own demo and settings: the start page lists what the user opened before.
     with tempfile.TemporaryDirectory() as folder:
-        done = subprocess.run(
+        process = subprocess.run(
             [sys.executable, "-c", program, *arguments],
             env=os.environ | {"XDG_DATA_HOME": folder, "XDG_CONFIG_HOME": folder, "PYTHONDONTWRITEBYTECODE": ""},
             capture_output=True,
@@ -125,4 +125,4 @@ def _start(program: str, *arguments: str) -> list[float]:
             timeout=300,
             check=True,
         )
-    return [(int(at) - begun) / 1e9 for at in done.stdout.split()]
+    return [(int(at) - start_ns) / 1e9 for at in process.stdout.split()]

@@ -1,7 +1,7 @@
-"""The server process of `busy-window`: one WebSocket over which messages come at a given rate.
+"""Server process for `busy-window`: one WebSocket that sends messages at a given rate.
 
-Nothing of ours and nothing of aiohttp's is in it, so that it is never what one waits for. Its port goes to stdout;
-`go N RATE` on stdin sends N messages of the guide's mix, RATE per second; then a line `sent` says in how many seconds.
+It uses neither product code nor aiohttp, so that it is never the bottleneck. It prints its port to stdout.
+`go N RATE` on stdin sends N messages of mixed types at RATE per second, then prints `sent` and the elapsed seconds.
 """
 
 import base64
@@ -84,18 +84,18 @@ def main() -> None:
             shake_hands(connection)
             connection.sendall(frame(spec_message(0)))
             for line in sys.stdin:
-                asked = time.monotonic()
+                request_s = time.monotonic()
                 count, rate = (int(word) for word in line.removeprefix("go ").split())
                 at_once = rate // SENDS_A_SECOND
                 chunks = [
                     b"".join(frame(spec_message(number)) for number in range(begin, min(begin + at_once, count)))
                     for begin in range(0, count, at_once)
                 ]
-                begun = time.monotonic()
+                start_s = time.monotonic()
                 for number, chunk in enumerate(chunks):
-                    time.sleep(max(0.0, begun + number / SENDS_A_SECOND - time.monotonic()))
+                    time.sleep(max(0.0, start_s + number / SENDS_A_SECOND - time.monotonic()))
                     connection.sendall(chunk)
-                print(f"sent {time.monotonic() - asked:.3f}", flush=True)
+                print(f"sent {time.monotonic() - request_s:.3f}", flush=True)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Each benchmark works."""
+"""Smoke tests for the benchmarks."""
 
 import math
 import os
@@ -32,13 +32,13 @@ def test_benchmark_runs_at_a_tiny_size(name: str) -> None:
 def test_missing_server_is_named_before_anything_is_measured(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "tests.tools.benchmarks", "start", "isolation"]
     environment = {**os.environ, "HELIOS_ETCD": str(tmp_path)}
-    done = subprocess.run(command, env=environment, cwd=Path(__file__).parents[3], capture_output=True, text=True)
-    assert done.returncode == 1
-    assert done.stdout == ""
-    assert done.stderr.startswith("isolation needs etcd. Run packaging/get-servers.sh")
+    process = subprocess.run(command, env=environment, cwd=Path(__file__).parents[3], capture_output=True, text=True)
+    assert process.returncode == 1
+    assert process.stdout == ""
+    assert process.stderr.startswith("isolation needs etcd. Run packaging/get-servers.sh")
 
 
-def test_verdict_names_every_figure_that_falls_short() -> None:
+def test_summary_lists_every_missed_target() -> None:
     figures = [Figure(name, value, "s", most=1) for name, value in (("open", 2), ("list", 1), ("report", 3))]
     assert verdict({"week": figures}).splitlines()[2:] == [
         "- open (`week`): 2 s, target ≤ 1 s",

@@ -1,4 +1,4 @@
-"""The program with its window, on files of its own: what `window_client.py` and `hours_client.py` measure."""
+"""The full GUI application with isolated files, as measured by `window_client.py` and `hours_client.py`."""
 
 import json
 from collections.abc import Awaitable, Callable
@@ -40,10 +40,10 @@ def measure_program(folder: Path, options: DemoOptions, measure: Measure) -> int
         window = host.window
         window.resize(1280, 800)
         window.show()
-        found = await measure(window, host)
+        results = await measure(window, host)
         await host.shut_down()
         await program.fleet.end()
-        print(json.dumps(found), flush=True)
+        print(json.dumps(results), flush=True)
         return 0
 
     return loop.run(run, app)

@@ -1,4 +1,4 @@
-"""The live window under load, all panels visible, everything recorded; the gateway is a process of its own."""
+"""Benchmark the live GUI under load, with all panels visible and recording on. The gateway is a separate process."""
 
 import tempfile
 from collections.abc import Sequence
@@ -24,15 +24,17 @@ class Found(msgspec.Struct, frozen=True):
 
 def measure(is_tiny: bool) -> list[Figure]:
     """Send messages at `RATE_HZ`, and to another window at `FLOOD_HZ`."""
-    found, sent_s = _run(200 if is_tiny else RATE_HZ * SECONDS, RATE_HZ)
-    flooded, _sent_s = _run(200 if is_tiny else FLOOD_HZ * SECONDS, FLOOD_HZ)
+    results, sent_s = _run(200 if is_tiny else RATE_HZ * SECONDS, RATE_HZ)
+    flood_results, _sent_s = _run(200 if is_tiny else FLOOD_HZ * SECONDS, FLOOD_HZ)
     at = f"window at {spaced(RATE_HZ)} messages/s"
     # If no click was answered, none was for the whole run.
-    click_ms = max(found.clicks_s, default=found.took_s) * 1e3
+    click_ms = max(results.clicks_s, default=results.took_s) * 1e3
     return [
         Figure(f"{at}: response to a click, maximum", click_ms, "ms", most=100),
-        Figure(f"{at}: backlog at the end", found.took_s - sent_s, "s", most=1),
-        Figure(f"window at {spaced(FLOOD_HZ)} messages/s: lost or not recorded", flooded.lost, "messages", most=0),
+        Figure(f"{at}: backlog at the end", results.took_s - sent_s, "s", most=1),
+        Figure(
+            f"window at {spaced(FLOOD_HZ)} messages/s: lost or not recorded", flood_results.lost, "messages", most=0
+        ),
     ]
 
 

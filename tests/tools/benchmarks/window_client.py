@@ -1,4 +1,4 @@
-"""The window process of `busy-window`: it watches one gateway briefly, records all, and prints what it measured.
+"""GUI process for `busy-window`: monitor and record one gateway briefly, then print the measurements.
 
 `python -m tests.tools.benchmarks.window_client PORT MESSAGES FOLDER` prints `ready` before the messages are
 due, and one JSON object at the end.
@@ -61,11 +61,11 @@ class Watcher(QObject):
         button = self._buttons[self._clicks % len(self._buttons)]
         self._clicked_at = time.perf_counter()
         at = QPointF(button.width() / 2, button.height() / 2)
-        for kind, held in (
+        for kind, buttons in (
             (QEvent.Type.MouseButtonPress, Qt.MouseButton.LeftButton),
             (QEvent.Type.MouseButtonRelease, Qt.MouseButton.NoButton),
         ):
-            event = QMouseEvent(kind, at, at, Qt.MouseButton.LeftButton, held, Qt.KeyboardModifier.NoModifier)
+            event = QMouseEvent(kind, at, at, Qt.MouseButton.LeftButton, buttons, Qt.KeyboardModifier.NoModifier)
             QCoreApplication.postEvent(button, event)
 
     def _answer(self) -> None:
@@ -83,11 +83,11 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
     await asyncio.sleep(SETTLE_S)
     stop = threading.Event()
     clicking = threading.Thread(target=_click_on, args=(watcher, stop), daemon=True)
-    begun = time.perf_counter()
+    start_s = time.perf_counter()
     print("ready", flush=True)
     clicking.start()
     await until(lambda: _seen(monitor) > messages)
-    took_s = time.perf_counter() - begun
+    took_s = time.perf_counter() - start_s
     stop.set()
     clicking.join()
     assert monitor.recording is not None

@@ -1,8 +1,8 @@
-"""Breaks etcd clusters and their recorder together, and checks that each alert and its end arrive.
+"""Inject faults into etcd clusters and their recorder, and check that each alert and its resolution arrive.
 
 A round is one fault of one cluster, and its repair. The clusters of a set-up have their rounds at the same time, under
 one or two faults of the webhook, the disks, the clocks, NATS or the gateways. Each set-up runs in its own namespaces.
-Several gateways have a NATS cluster of three. Their journals must show that no cluster was unwatched for over 10 s.
+Multiple gateways share a three-node NATS cluster. Their journals must show no monitoring gap longer than 10 s.
 """
 
 import argparse
@@ -64,9 +64,9 @@ def _run_setup(options: argparse.Namespace, number: int) -> list[RoundResult]:
     folder = Path(tempfile.mkdtemp(prefix=f"helios-chaos-{options.seed}-{number}-"))
     command = [sys.executable, "-m", "tests.tools.chaos", *sys.argv[1:], f"--first={number}", f"--inside={folder}"]
     print(f"set-up {number}: follow it in {folder / 'timeline'}", flush=True)
-    done = subprocess.run([*_NAMESPACES, *command], capture_output=True, check=False)
-    results: list[RoundResult] = [] if done.returncode else pickle.loads(done.stdout)  # noqa: S301 - our own child
-    lines = [f"set-up {number} broke down: {done.stderr.decode()}"] if done.returncode else []
+    process = subprocess.run([*_NAMESPACES, *command], capture_output=True, check=False)
+    results: list[RoundResult] = [] if process.returncode else pickle.loads(process.stdout)  # noqa: S301 - our own child
+    lines = [f"set-up {number} broke down: {process.stderr.decode()}"] if process.returncode else []
     for result in results:
         verdict = "; ".join(result.verdict.errors) or "good"
         recorder = ", ".join(map(str, result.recorder))
@@ -94,8 +94,8 @@ def _row(name: str, results: Sequence[RoundResult]) -> str:
     text = f"{name:28}" + "".join(f"{count:11}" for count in counts)
     text += f"{max((result.unwatched_s for result in results), default=math.nan):11.1f}"
     for delays in ([verdict.alert_s for verdict in verdicts], [verdict.end_s for verdict in verdicts]):
-        known = [delay for delay in delays if delay is not None] or [math.nan]
-        text += f"{statistics.median(known):11.0f}{max(known):5.0f}"
+        known_delays = [delay for delay in delays if delay is not None] or [math.nan]
+        text += f"{statistics.median(known_delays):11.0f}{max(known_delays):5.0f}"
     return text
 
 
@@ -128,7 +128,7 @@ def main() -> int:
     per_setup = options.waves * options.clusters
     numbers = range(options.first, options.first + math.ceil(options.rounds / per_setup))
     with ThreadPoolExecutor(options.jobs) as pool:
-        results = [result for some in pool.map(partial(_run_setup, options), numbers) for result in some]
+        results = [result for batch in pool.map(partial(_run_setup, options), numbers) for result in batch]
     _print_summary(results)
     good = sum(not result.verdict.errors for result in results)
     rounds = len(numbers) * per_setup

@@ -1,4 +1,4 @@
-"""Which faults are made, and when. It depends only on the seed and the number of the set-up."""
+"""The fault schedule, determined only by the seed and the set-up number."""
 
 import random
 from dataclasses import dataclass, replace
@@ -90,18 +90,18 @@ def plan_waves(seed: int, turns: range, gateways: int, clusters: int, only: str 
     for turn in turns:
         first = kinds[turn % len(kinds)]
         # What is hardest: a gateway that fails between an alert and its end, or while it retries.
-        weighted = (*possible, *(kind for kind in possible * 2 if kind.startswith("gateway")))
-        others = [kind for kind in weighted if not _parts(kind) & _parts(first)]
-        chosen = only.split(",") if only else [first, rng.choice(others)][: rng.choice((1, 2, 2, 2, 2))]
+        weighted_kinds = (*possible, *(kind for kind in possible * 2 if kind.startswith("gateway")))
+        others = [kind for kind in weighted_kinds if not _parts(kind) & _parts(first)]
+        chosen_kinds = only.split(",") if only else [first, rng.choice(others)][: rng.choice((1, 2, 2, 2, 2))]
         plans = tuple(
             ClusterPlan(rng.choice(CLUSTER_FAULTS), rng.randrange(2), rng.uniform(0, 6), rng.uniform(0, 8))
             for _cluster in range(clusters)
         )
-        if JOIN in chosen:  # within the 30 s after which an incident closes, so that it is the same alert
+        if JOIN in chosen_kinds:  # within the 30 s after which an incident closes, so that it is the same alert
             plans = tuple(
                 replace(plan, kind=rng.choice((plan.kind, TOTAL_FAULT)), relapse_s=rng.uniform(8, 20)) for plan in plans
             )
-        waves.append(Wave(plans, tuple(_timed(kind, gateways, rng) for kind in chosen)))
+        waves.append(Wave(plans, tuple(_timed(kind, gateways, rng) for kind in chosen_kinds)))
     return waves
 
 

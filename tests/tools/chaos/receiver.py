@@ -1,6 +1,6 @@
-"""A webhook that can be broken, and the verdict on what it got.
+"""A webhook receiver with fault injection, and checks of the notifications it received.
 
-It knows only the documented JSON and the faults that were made. It must import nothing of the product.
+It knows only the documented JSON and the injected faults. It must not import product code.
 """
 
 import asyncio
@@ -95,16 +95,16 @@ class Verdict:
 
 def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
     """Compare a fault with all attempts for the alerts of its cluster that first appeared in its round."""
-    delivered = [arrival for arrival in arrivals if arrival.is_delivered]
-    alerts = [arrival for arrival in delivered if arrival.announces(fault)]
-    own = {arrival.id for arrival in alerts}
+    deliveries = [arrival for arrival in arrivals if arrival.is_delivered]
+    alerts = [arrival for arrival in deliveries if arrival.announces(fault)]
+    alert_ids = {arrival.id for arrival in alerts}
     errors = [] if alerts else [f"no alert names {' or '.join(fault.members)}"]
-    if fault.relapse is not None and not fault.relapse.is_announced(delivered):
+    if fault.relapse is not None and not fault.relapse.is_announced(deliveries):
         errors.append("the second fault was not announced")
     stages: set[tuple[str, str, str, int]] = set()
     ends: dict[str, float] = {}
     late_duplicates = 0
-    for arrival in delivered:
+    for arrival in deliveries:
         if arrival.status == "resolved":
             if arrival.id not in ends and not any(stage[0] == arrival.id for stage in stages):
                 errors.append(f"an end without its alert: {arrival.id}")
@@ -115,15 +115,15 @@ def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
             errors.append(f"active again after its end: {arrival.id}")
         stages.add(arrival.stage)
     errors += [f"no end: {key}" for key in sorted({arrival.id for arrival in arrivals} - ends.keys())]
-    own_ends = {key: at_s for key, at_s in ends.items() if key in own}
+    own_ends = {key: at_s for key, at_s in ends.items() if key in alert_ids}
     errors += [f"resolved while the fault lasted: {key}" for key, at_s in own_ends.items() if at_s < fault.repaired_s]
     return Verdict(
         alerts[0].at_s - fault.began_s if alerts else None,
         max(own_ends.values()) - fault.repaired_s if own_ends else None,
-        len(delivered),
-        len(delivered) - len(stages),
+        len(deliveries),
+        len(deliveries) - len(stages),
         late_duplicates,
-        max(0, len(own) - 1),
+        max(0, len(alert_ids) - 1),
         errors,
     )
 

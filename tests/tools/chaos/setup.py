@@ -1,4 +1,4 @@
-"""Real etcd clusters, gateways and NATS, and the faults that are made to them. Needs its own mount namespace."""
+"""Run real etcd clusters, gateways and NATS, and inject faults into them. Requires a private mount namespace."""
 
 import asyncio
 import contextlib
@@ -84,8 +84,8 @@ class AlertingGateway(ServerProcess):
             profiles += f'[profiles.{name}]\nname = "{name}"\naddresses = {json.dumps(addresses)}\n'
         (self._settings / "profiles.toml").write_text(profiles, "utf-8")
         servers = ",".join(f"nats://127.0.0.1:{server.port}" for server in nats)
-        shared = f'nats = "{servers}"\nstatus_period_s = {period_s}'
-        text = f"[server]\nport = {self.port}\n[cluster]\nsources = {json.dumps(list(clusters))}\n{shared}\n"
+        shared_config = f'nats = "{servers}"\nstatus_period_s = {period_s}'
+        text = f"[server]\nport = {self.port}\n[cluster]\nsources = {json.dumps(list(clusters))}\n{shared_config}\n"
         text += f'[accounts]\nfile = "{accounts}"\n{open_metrics(self._folder)}'
         (self._folder / "gateway.toml").write_text(text, "utf-8")
 
@@ -189,7 +189,7 @@ class ChaosSetup:
         """Play all waves, and return the result of each round. Raises `TimeoutError` if a server does not start."""
         try:
             await self._start()
-            played = [(wave, time.monotonic(), *await self._play(wave)) for wave in self._waves]
+            wave_runs = [(wave, time.monotonic(), *await self._play(wave)) for wave in self._waves]
             over_s = time.monotonic()
         finally:
             self._write_timeline()
@@ -198,11 +198,11 @@ class ChaosSetup:
             await asyncio.gather(*(cluster.close() for cluster in self._clusters.values()))
             for gateway in (*self._gateways, *self._departed):
                 shutil.copytree(gateway.disk, gateway.disk.with_name("last-data"))  # it vanishes with the namespace
-        ends_s = [*(began_s for _wave, began_s, _faults, _errors in played[1:]), over_s]
+        ends_s = [*(began_s for _wave, began_s, _faults, _errors in wave_runs[1:]), over_s]
         responses_s = {name: self._responses_s(name) for name in self._clusters}
         return [
             self._result(wave, fault, (began_s, end_s), errors, responses_s[fault.cluster])
-            for (wave, began_s, faults, errors), end_s in zip(played, ends_s, strict=True)
+            for (wave, began_s, faults, errors), end_s in zip(wave_runs, ends_s, strict=True)
             for fault in faults
         ]
 
@@ -324,23 +324,25 @@ class ChaosSetup:
         async def problems() -> list[str]:
             beating = {sender for sender, _at_s in self._receiver.heartbeats}
             gateways = self._gateways
-            found = [
+            current_problems = [
                 f"{gateway.name} is not ready: {why}" for gateway in gateways if (why := await gateway.readiness())
             ]
             if needs_heartbeats:
-                found += [
+                current_problems += [
                     f"no heartbeat from {gateway.sender}" for gateway in gateways if gateway.sender not in beating
                 ]
-            return found or division_errors(self._clusters, [await read_share(gateway.port) for gateway in gateways])
+            return current_problems or division_errors(
+                self._clusters, [await read_share(gateway.port) for gateway in gateways]
+            )
 
         async def is_settled() -> bool:
             nonlocal busy_s
             arrivals = self._receiver.arrivals
-            delivered = [arrival for arrival in arrivals if arrival.is_delivered]
+            deliveries = [arrival for arrival in arrivals if arrival.is_delivered]
             is_open = {arrival.id for arrival in arrivals} - {
-                arrival.id for arrival in delivered if arrival.status == "resolved"
+                arrival.id for arrival in deliveries if arrival.status == "resolved"
             }
-            is_missing = not all(any(arrival.announces(fault) for arrival in delivered) for fault in faults)
+            is_missing = not all(any(arrival.announces(fault) for arrival in deliveries) for fault in faults)
             if is_open or is_missing:
                 busy_s = time.monotonic()
             return (
@@ -412,18 +414,21 @@ class ChaosSetup:
     @contextlib.asynccontextmanager
     async def _broken_gateways(self, kind: str, gateways: Sequence[AlertingGateway]) -> AsyncIterator[None]:
         if kind == "gateway added":
-            added = self._join()
-            await _wait_until_listening([added])
+            new_gateway = self._join()
+            await _wait_until_listening([new_gateway])
             yield
-            await self._leave(added)
+            await self._leave(new_gateway)
         elif kind == JOIN:
-            joined = [self._join(), self._join()]  # so that some clusters keep no watcher that saw the fault begin
-            for gateway in joined:
+            new_gateways = [
+                self._join(),
+                self._join(),
+            ]  # so that some clusters keep no watcher that saw the fault begin
+            for gateway in new_gateways:
                 await _wait_until_listening([gateway])
             await asyncio.sleep(_TAKE_OVER_S)
             self._have_joined.set()
             yield
-            for gateway in joined:
+            for gateway in new_gateways:
                 await self._leave(gateway)
         elif kind == "gateway replaced":
             await self._leave(gateways[0])
@@ -454,8 +459,8 @@ class ChaosSetup:
             if any(sender == failing and from_s < at_s < to_s for failing, from_s, to_s in periods)
         )
         failing_s = sum(to_s - from_s for _sender, from_s, to_s in periods)
-        excused = [*self._excused, (fault.began_s, end_s)] if fault.kind == TOTAL_FAULT else self._excused
-        unwatched_s = longest_unwatched_s(responses_s, period, excused)
+        excused_periods = [*self._excused, (fault.began_s, end_s)] if fault.kind == TOTAL_FAULT else self._excused
+        unwatched_s = longest_unwatched_s(responses_s, period, excused_periods)
         if unwatched_s > MAX_UNWATCHED_S:
             verdict.errors.append(f"unwatched for {unwatched_s:.1f} s")
         return RoundResult(self._size, f"{fault.cluster}: {fault.kind}", wave.recorder, verdict, failing_s, unwatched_s)

@@ -1,4 +1,4 @@
-"""The plan of the chaos tool has each fault that a set-up can have."""
+"""The chaos plan covers every fault that a set-up supports."""
 
 from tests.tools.chaos.plan import MEMBERSHIP_CHANGES, RECORDER_FAULTS, plan_waves
 

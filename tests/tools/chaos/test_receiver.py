@@ -1,4 +1,4 @@
-"""The receiver of `tests.tools chaos` finds each way in which a delivery can be wrong."""
+"""The chaos receiver detects each kind of delivery error."""
 
 from dataclasses import replace
 
@@ -35,12 +35,12 @@ def test_errors(arrivals: list[Arrival], errors: list[str]) -> None:
     assert judge(FAULT, arrivals).errors == errors
 
 
-def test_second_fault_needs_a_notification_that_is_no_duplicate() -> None:
+def test_second_fault_needs_distinct_notification() -> None:
     fault = replace(FAULT, relapse=replace(FAULT, began_s=35, repaired_s=39))
-    again = arrival(38, "active")
-    assert judge(fault, [ALERT, again, END]).errors == ["the second fault was not announced"]
-    assert judge(fault, [ALERT, replace(again, repeat=1), END]).errors == []
-    assert judge(fault, [ALERT, replace(again, repeat=1, at_s=39.5), END]).errors
+    repeat = arrival(38, "active")
+    assert judge(fault, [ALERT, repeat, END]).errors == ["the second fault was not announced"]
+    assert judge(fault, [ALERT, replace(repeat, repeat=1), END]).errors == []
+    assert judge(fault, [ALERT, replace(repeat, repeat=1, at_s=39.5), END]).errors
 
 
 def test_duplicates_are_counted_also_under_another_id() -> None:

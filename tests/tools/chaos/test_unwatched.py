@@ -1,4 +1,4 @@
-"""The chaos tool finds a cluster that nobody watched, or that is badly divided."""
+"""The chaos tool detects unmonitored and incorrectly assigned clusters."""
 
 from contextlib import closing
 from pathlib import Path
@@ -27,7 +27,7 @@ def test_longest_pause(times_s: list[float], excused: list[Period], expected_s: 
     assert longest_unwatched_s(times_s, (10, 40), excused) == expected_s
 
 
-def test_only_responses_count_and_the_error_of_a_clock_is_removed(tmp_path: Path) -> None:
+def test_only_responses_count_and_skew_is_corrected(tmp_path: Path) -> None:
     chunk = ChunkBuilder(1, 1)
     path = tmp_path / "a.journal"
     for at_s, kind in ((910, Kind.REST), (920, Kind.TICK), (930 + CLOCK_ERROR_HOURS * 3_600, Kind.REST)):

@@ -1,4 +1,4 @@
-"""Measures how long no recorder watched a cluster, by the responses of its members in all journals."""
+"""Measure how long a cluster was unmonitored, from its members' responses in all journals."""
 
 import math
 from collections.abc import Iterable, Iterator, Sequence
@@ -27,8 +27,8 @@ def response_times(journal: Path, wall_s: float, monotonic_s: float) -> Iterator
 def longest_unwatched_s(times_s: Iterable[float], period: Period, excused: Sequence[Period]) -> float:
     """Return the longest pause between responses that reaches into `period`, without its excused parts."""
     times = sorted(times_s)
-    bounded = [min([period[0], *times]), *times, max([period[1], *times])]
-    pauses = (pause for pause in pairwise(bounded) if pause[1] > period[0] and pause[0] < period[1])
+    boundaries = [min([period[0], *times]), *times, max([period[1], *times])]
+    pauses = (pause for pause in pairwise(boundaries) if pause[1] > period[0] and pause[0] < period[1])
     return max(_unexcused_s(pause, excused) for pause in pauses)
 
 

@@ -1,4 +1,4 @@
-"""Runs `helios-gateway` with a wall clock that another process sets: `wrong_clock.py FILE OPTIONS`.
+"""Run `helios-gateway` with a wall clock controlled by another process: `wrong_clock.py FILE OPTIONS`.
 
 The first byte of the file is the error in hours, signed. The product gets each time that it records or compares from
 these two functions. libfaketime is no alternative: it breaks `time.sleep`, and starves a process with threads.

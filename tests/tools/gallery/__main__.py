@@ -1,7 +1,7 @@
-"""`tests.tools gallery`: every panel, popover and dialog in every state, in both themes and at two scales, as one page.
+"""Render every panel, popover and dialog in every state, in both themes and at two scales, on one page.
 
-It ends with 1 where anything is cut, lies over something else, cannot be read, or is reached by no key. One process a
-scale, which Qt knows only from its beginning: `python -m tests.tools.gallery --scale 2` takes the pictures of one.
+Exits with 1 if anything is clipped, overlapping, illegible or unreachable by keyboard. There is one process per
+scale, because Qt reads it only at startup: `python -m tests.tools.gallery --scale 2` renders a single scale.
 """
 
 import argparse
@@ -53,13 +53,13 @@ def _take_all(options: argparse.Namespace, arguments: Sequence[str]) -> int:
         if taker.returncode:
             return taker.returncode
         pictures += [msgspec.json.decode(line, type=Picture) for line in output.splitlines()]
-    wrong = [picture for picture in pictures if picture.faults]
-    for picture in wrong:
+    failures = [picture for picture in pictures if picture.faults]
+    for picture in failures:
         for fault in picture.faults:
             print(f"{picture.panel}, {picture.state}, {picture.theme}, {picture.scale:.0%}: {fault}")
     page = write_page(options.folder, pictures)
     print(f"{len(pictures)} pictures in {time.monotonic() - began:.0f} s: {page}")
-    return 1 if wrong else 0
+    return 1 if failures else 0
 
 
 def _take(options: argparse.Namespace) -> int:

@@ -1,4 +1,4 @@
-"""Whether everything can be used without seeing and pointing: names, keys, and a focus that goes in order."""
+"""Accessibility checks: accessible names, keyboard access and focus order."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -51,27 +51,30 @@ def _nameless(interface: QAccessibleInterface) -> Iterator[str]:
 
 def unreachable(root: QWidget) -> list[str]:
     """A sentence for each control that no key leads to."""
-    found = []
+    problems = []
     for widget in shown_in(root):
         if not (_is_control(widget) and widget.isEnabled()) or _is_part(widget):
             continue
         if not widget.focusPolicy().value & _BY_TAB and not _has_another_way(widget):
-            found.append(f"{name_of(widget)} is reached by no key")
-    return sorted(set(found))
+            problems.append(f"{name_of(widget)} is reached by no key")
+    return sorted(set(problems))
 
 
 def disordered(root: QWidget) -> list[str]:
     """A sentence for each step of Tab that goes back up, or to the left, within one panel or dialog."""
-    found = []
+    problems = []
     for first, other in pairwise(stops(root)):
         if _panel_of(first) is not _panel_of(other):
             continue
-        here, there = (widget.mapTo(root, QPoint(0, 0)) for widget in (first, other))
-        is_above = there.y() + other.height() <= here.y() and there.x() <= here.x() + first.width()
-        is_left = abs(there.y() - here.y()) < min(first.height(), other.height()) // 2 and there.x() < here.x()
+        first_pos, other_pos = (widget.mapTo(root, QPoint(0, 0)) for widget in (first, other))
+        is_above = other_pos.y() + other.height() <= first_pos.y() and other_pos.x() <= first_pos.x() + first.width()
+        is_left = (
+            abs(other_pos.y() - first_pos.y()) < min(first.height(), other.height()) // 2
+            and other_pos.x() < first_pos.x()
+        )
         if is_above or is_left:
-            found.append(f"Tab goes from {name_of(first)} back to {name_of(other)}")
-    return found
+            problems.append(f"Tab goes from {name_of(first)} back to {name_of(other)}")
+    return problems
 
 
 def stops(root: QWidget) -> list[QWidget]:

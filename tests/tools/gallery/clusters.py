@@ -1,4 +1,4 @@
-"""A cluster that runs Raft on the clock of the gallery, and reports to a `FakeCluster` under names of any script."""
+"""A Raft simulation on the gallery's clock that feeds a `FakeCluster`, with node names in any writing system."""
 
 import json
 import re
@@ -130,15 +130,15 @@ class GalleryCluster:
                 pass
 
     def _frame(self, node: str, message_type: str, body: object) -> None:
-        wrapped = self._envelopes[node].wrap(message_type, body)
-        text = wrapped.text(self._last[node]).decode()
+        envelope = self._envelopes[node].wrap(message_type, body)
+        text = envelope.text(self._last[node]).decode()
         if self._adds:
             text = _INDEX.sub(lambda found: f'"{found[1]}":{int(found[2]) + self._adds}', text)
             text = _MILLISECONDS.sub(lambda found: f'_ms":{float(found[1]) * 123_456}', text)
             text = _UPTIME.sub('_uptime":"3443h59m', text)
-        self._last[node] = wrapped.seq
-        for numbered, name in self.names.items():
-            text = text.replace(f'"{numbered}"', json.dumps(name, ensure_ascii=False))
+        self._last[node] = envelope.seq
+        for node_id, name in self.names.items():
+            text = text.replace(f'"{node_id}"', json.dumps(name, ensure_ascii=False))
         self.fake.see(Observation(self.gateways[node], 1, self.fake.now_ns, Kind.FRAME, text))
 
 

@@ -1,4 +1,4 @@
-"""Whether what is written can be read: the colours that are really there, in the picture, text by text."""
+"""Check the contrast of each text against the pixels in the screenshot."""
 
 from collections.abc import Iterator, Sequence
 from typing import Final
@@ -35,13 +35,13 @@ def faint(picture: QImage, root: QWidget, written: Sequence[Written]) -> list[st
     """A sentence for each text that has less than 4.5 : 1 on its ground. At 100 %, thin lines are too faint."""
     pixels = _pixels(picture)
     scale = picture.devicePixelRatio()
-    found = []
+    problems = []
     for text, rect in _texts(root, scale, written):
         part = pixels[max(0, int(rect.top())) : int(rect.bottom()), max(0, int(rect.left())) : int(rect.right())]
         least = LEAST if any(sign.isalnum() for sign in text) else MARKS
-        if part.size and (reached := _reached(part)) < least - _ROUNDING:
-            found.append(f"“{text}” has a contrast of {reached:.1f} : 1")
-    return sorted(set(found))
+        if part.size and (ratio := _reached(part)) < least - _ROUNDING:
+            problems.append(f"“{text}” has a contrast of {ratio:.1f} : 1")
+    return sorted(set(problems))
 
 
 def _texts(root: QWidget, scale: float, written: Sequence[Written]) -> Iterator[tuple[str, QRectF]]:
@@ -63,8 +63,8 @@ def _reached(part: Pixels) -> float:
     """The contrast of the colour that stands out most from the commonest one."""
     # As one number each they are sorted ten times as fast as by rows.
     packed = part.astype(np.uint32) @ np.array([1 << 16, 1 << 8, 1], np.uint32)
-    found, counts = np.unique(packed, return_counts=True)
-    light = luminance(np.stack([found >> 16, found >> 8 & 255, found & 255], axis=1) / 255.0)
+    unique_colours, counts = np.unique(packed, return_counts=True)
+    light = luminance(np.stack([unique_colours >> 16, unique_colours >> 8 & 255, unique_colours & 255], axis=1) / 255.0)
     ground = light[np.argmax(counts)]
     ratios = (np.maximum(light, ground) + 0.05) / (np.minimum(light, ground) + 0.05)
     return float(ratios.max())

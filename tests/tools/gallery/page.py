@@ -1,4 +1,4 @@
-"""The page on which all pictures stand: a row a panel, its states side by side, and what is wrong above them."""
+"""The gallery's HTML page: a list of defects, then one row per panel with its states side by side."""
 
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""What is written by hand: every text that a widget of ours draws, with its place in the picture that is taken."""
+"""Capture the text drawn by custom widgets, with its position in the screenshot."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -31,24 +31,24 @@ def listening(root: QWidget) -> Iterator[list[Written]]:
 
     Qt's own widgets write without our hearing it.
     """
-    written: list[Written] = []
+    texts: list[Written] = []
     draw = QPainter.drawText
     # A painter returns its device as a widget only if Python already knows the widget.
-    known = [area.viewport() for area in root.findChildren(QAbstractScrollArea)]
+    viewports = [area.viewport() for area in root.findChildren(QAbstractScrollArea)]
 
     def recording_draw_text(self: QPainter, *arguments: Any) -> Any:
-        made = _written(self, arguments)
-        if made is not None:
-            rect = _seen(made.rect, self.device(), root)
-            written.append(made._replace(rect=rect, lost=0.0 if rect is None else _lost(rect, self.device(), root)))
+        text = _written(self, arguments)
+        if text is not None:
+            rect = _seen(text.rect, self.device(), root)
+            texts.append(text._replace(rect=rect, lost=0.0 if rect is None else _lost(rect, self.device(), root)))
         return draw(self, *arguments)
 
     QPainter.drawText = recording_draw_text  # type: ignore[method-assign, assignment]
     try:
-        yield written
+        yield texts
     finally:
         QPainter.drawText = draw  # type: ignore[method-assign]
-        known.clear()
+        viewports.clear()
 
 
 def _seen(rect: QRectF | None, device: QPaintDevice, root: QWidget) -> QRectF | None:
@@ -56,12 +56,12 @@ def _seen(rect: QRectF | None, device: QPaintDevice, root: QWidget) -> QRectF | 
         return None
     clip = QRectF(device.visibleRegion().boundingRect().translated(device.mapTo(root, QPoint(0, 0))))
     scale = device.devicePixelRatio()
-    seen = QRectF(clip.topLeft() * scale, clip.size() * scale)
-    if not rect.intersects(seen):
+    visible_rect = QRectF(clip.topLeft() * scale, clip.size() * scale)
+    if not rect.intersects(visible_rect):
         return None
     # What is cut at the side is a fault, what is scrolled away is not.
-    top = max(rect.top(), seen.top())
-    bottom = min(rect.bottom(), seen.bottom())
+    top = max(rect.top(), visible_rect.top())
+    bottom = min(rect.bottom(), visible_rect.bottom())
     return QRectF(rect.left(), top, rect.width(), bottom - top)
 
 

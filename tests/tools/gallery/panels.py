@@ -1,6 +1,6 @@
-"""What the gallery shows: each panel, popover and dialog, and how one comes to it. A new one is one entry.
+"""Registry of the gallery's panels, popovers and dialogs, with the steps that open each one.
 
-`test_main_window_gallery.py` fails where the window has a panel, or the program a dialog, that nothing here shows.
+`test_main_window_gallery.py` fails if a panel or dialog is missing from this registry.
 """
 
 from collections.abc import Awaitable, Callable

@@ -1,4 +1,4 @@
-"""One window in one state, as the program would show it, with a simulated cluster."""
+"""Set up a window with a simulated cluster in a given state."""
 
 import asyncio
 import tempfile
@@ -120,9 +120,9 @@ async def staged(
         appender = await open_recorder(folder / "cluster.journal")
         cluster = await state.open_cluster(appender)
         if cluster is not None:
-            opened = host.open(cluster.fake)
-            if opened.config.environment == "DEMO":
-                opened.demo = FakeDemo()
+            open_cluster = host.open(cluster.fake)
+            if open_cluster.config.environment == "DEMO":
+                open_cluster.demo = FakeDemo()
         settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
         try:
             async with main_window(host, app, settings, theme) as window:
@@ -144,8 +144,8 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     fake = cluster.fake
     log = fake.monitor.log
     numbers = {event.type: number for number, event in enumerate(log.events(0), log.first)}
-    if lost := numbers.get("leader_lost"):
-        fake.monitor.put_note(new_note("Who pulled the plug?", fake.now_ns, log[lost].at_ns, event=lost))
+    if leader_lost := numbers.get("leader_lost"):
+        fake.monitor.put_note(new_note("Who pulled the plug?", fake.now_ns, log[leader_lost].at_ns, event=leader_lost))
     await written(fake)
     window.view.navigator.show(stage.host.opened[0])
     if state.selects:

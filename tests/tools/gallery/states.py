@@ -1,4 +1,4 @@
-"""The states in which the gallery shows every panel: what the cluster reported by then, and what the user did."""
+"""The gallery's states, each defined by cluster messages and user actions."""
 
 from collections.abc import Awaitable, Callable
 from typing import Final, NamedTuple

@@ -1,4 +1,4 @@
-"""What must hold of every picture, whatever it shows: nothing cut, nothing overlapping, no missing glyph."""
+"""Check screenshots for clipping, overlaps and missing glyphs."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import combinations
@@ -38,11 +38,11 @@ _TOUCH_PX: Final = 3
 
 def faults(root: QWidget, written: Sequence[Written]) -> list[str]:
     """A sentence for each thing that is wrong in what `root` shows; `written` is what it drew by hand."""
-    found = []
+    problems = []
     for widget in shown_in(root):
-        found += [f"{name_of(widget)}: {fault}" for fault in _of_widget(widget)]
-    found += _of_written(written, root)
-    return sorted(set(found))
+        problems += [f"{name_of(widget)}: {fault}" for fault in _of_widget(widget)]
+    problems += _of_written(written, root)
+    return sorted(set(problems))
 
 
 def shown_in(root: QWidget) -> Iterator[QWidget]:
@@ -75,13 +75,13 @@ def _of_widget(widget: QWidget) -> Iterator[str]:
         if widget.is_cut and not widget.toolTip():
             yield f"“{text}” ends with an ellipsis, and no tool tip has the whole"
         return
-    needed = _needed_px(widget, text)
-    room = _room_px(widget)
+    needed_px = _needed_px(widget, text)
+    available_px = _room_px(widget)
     is_elided = isinstance(widget, QComboBox) or (
-        isinstance(widget, ToolButton) and widget.minimumSizeHint().width() <= room
+        isinstance(widget, ToolButton) and widget.minimumSizeHint().width() <= available_px
     )
-    if needed > room + _SLACK_PX and not (is_elided and text in widget.toolTip()):
-        yield f"cut: “{text}” needs {needed} px and has {room}"
+    if needed_px > available_px + _SLACK_PX and not (is_elided and text in widget.toolTip()):
+        yield f"cut: “{text}” needs {needed_px} px and has {available_px}"
 
 
 def text_of(widget: QWidget) -> str:
@@ -126,7 +126,7 @@ def _room_px(widget: QWidget) -> int:
 def _cut_cells(view: QAbstractItemView) -> Iterator[str]:
     """Qt ends a cell that is too narrow with an ellipsis; then its tool tip has the whole."""
     model = view.model()
-    room = view.viewport().rect()
+    viewport = view.viewport().rect()
     is_wrapped = isinstance(view, QListView) and view.wordWrap()
     if is_wrapped or type(view.itemDelegate()) is not QStyledItemDelegate:
         return
@@ -135,7 +135,7 @@ def _cut_cells(view: QAbstractItemView) -> Iterator[str]:
             index = model.index(row, column, view.rootIndex())
             cell = view.visualRect(index)
             text = str(index.data() or "")
-            if not cell.intersects(room) or view.sizeHintForIndex(index).width() <= cell.width() + _SLACK_PX:
+            if not cell.intersects(viewport) or view.sizeHintForIndex(index).width() <= cell.width() + _SLACK_PX:
                 continue
             tip = QTextDocumentFragment.fromHtml(str(index.data(Qt.ItemDataRole.ToolTipRole) or "")).toPlainText()
             if " ".join(text.split()) not in " ".join(tip.split()):
@@ -166,8 +166,8 @@ def _overlapping(widget: QWidget) -> Iterator[str]:
     layout = widget.layout()
     if layout is None or isinstance(layout, QStackedLayout):
         return
-    placed = [child for child in _placed(layout) if child.isVisible()]
-    for first, other in combinations(placed, 2):
+    children = [child for child in _placed(layout) if child.isVisible()]
+    for first, other in combinations(children, 2):
         common = first.geometry().intersected(other.geometry())
         if common.width() > _SLACK_PX and common.height() > _SLACK_PX:
             yield f"{name_of(first)} lies over {name_of(other)}"
@@ -176,29 +176,29 @@ def _overlapping(widget: QWidget) -> Iterator[str]:
 def _placed(layout: QLayout) -> Iterator[QWidget]:
     for number in range(layout.count()):
         match layout.itemAt(number):
-            case QWidgetItem() as item if (placed := item.widget()) is not None:
-                yield placed
+            case QWidgetItem() as item if (widget := item.widget()) is not None:
+                yield widget
             case QLayout() as inner:
                 yield from _placed(inner)
 
 
 def _of_written(written: Iterable[Written], root: QWidget) -> Iterator[str]:
     scale = root.devicePixelRatio()
-    placed: list[tuple[str, QRectF]] = []
-    for text, font, rect, room, lost in written:
+    text_rects: list[tuple[str, QRectF]] = []
+    for text, font, rect, max_width, overflow_px in written:
         if not has_glyphs(text, font):
             yield f"painted: no face has all signs of “{text}”"
         if rect is None:
             continue
-        placed.append((text, rect))
-        if room is not None and rect.width() > room + 2 * _SLACK_PX * scale:
-            yield f"painted: cut, “{text}” needs {rect.width() / scale:.0f} px and has {room / scale:.0f}"
-        if lost > 2 * _SLACK_PX * scale:
-            yield f"painted: cut, “{text}” lies {lost / scale:.0f} px outside of its widget"
+        text_rects.append((text, rect))
+        if max_width is not None and rect.width() > max_width + 2 * _SLACK_PX * scale:
+            yield f"painted: cut, “{text}” needs {rect.width() / scale:.0f} px and has {max_width / scale:.0f}"
+        if overflow_px > 2 * _SLACK_PX * scale:
+            yield f"painted: cut, “{text}” lies {overflow_px / scale:.0f} px outside of its widget"
         if rect.left() < -1 or rect.right() > root.width() * scale + 1:
             yield f"painted: “{text}” runs out of the picture"
-    for (first, here), (other, there) in combinations(placed, 2):
-        common = here.intersected(there)
+    for (first, first_rect), (other, other_rect) in combinations(text_rects, 2):
+        common = first_rect.intersected(other_rect)
         if common.width() > _TOUCH_PX * scale and common.height() > _TOUCH_PX * scale:
             yield f"painted: “{first}” lies over “{other}”"
 

@@ -1,4 +1,4 @@
-"""Takes the pictures: each panel in each of its states and both themes, with all that is wrong in it."""
+"""Take a screenshot of each panel in each state and theme, and collect its defects."""
 
 import re
 from collections.abc import AsyncIterator, Iterable
@@ -55,25 +55,25 @@ async def take(
 
 
 async def _take_one(stage: Stage, panel: Panel, state: str, theme: Theme, folder: Path | None) -> Picture | None:
-    shown = await panel.find(stage)
+    widget = await panel.find(stage)
     await stage.settle()
     try:
-        if not shown.isVisible():
+        if not widget.isVisible():
             return None
-        with listening(shown) as written:
-            pixmap = shown.grab()
+        with listening(widget) as texts:
+            pixmap = widget.grab()
         _put_on_background(pixmap, theme)
-        scale = shown.devicePixelRatio()
-        found = faults(shown, written) + nameless(shown) + unreachable(shown) + disordered(shown)
+        scale = widget.devicePixelRatio()
+        problems = faults(widget, texts) + nameless(widget) + unreachable(widget) + disordered(widget)
         if scale > 1:  # else lines are thinner than a pixel, and their colour is never whole
-            found += faint(pixmap.toImage(), shown, written)
+            problems += faint(pixmap.toImage(), widget, texts)
         name = ""
         if folder is not None:
             name = re.sub(r"\W+", "-", f"{panel.title} {state} {theme.name} {scale:g}".lower()) + ".png"
             pixmap.save(str(folder / name), quality=_QUICKLY)
-        return Picture(panel.group, panel.title, state, theme.name, scale, name, shown.width(), tuple(found))
+        return Picture(panel.group, panel.title, state, theme.name, scale, name, widget.width(), tuple(problems))
     finally:
-        await stage.put_away(shown)
+        await stage.put_away(widget)
 
 
 def _put_on_background(pixmap: QPixmap, theme: Theme) -> None:

@@ -1,4 +1,4 @@
-"""Runs real etcd members under faults, and judges what the product says. See docs/contributing/labs.md."""
+"""Inject faults into real etcd members and evaluate the monitor's output. See docs/contributing/labs.md."""
 
 import argparse
 import sys
@@ -33,8 +33,8 @@ def _arguments() -> argparse.Namespace:
 
 def _run_all(names: Sequence[str], folder: Path, jobs: int, fault_s: float) -> None:
     require_programs()
-    if used := [name for name in names if (folder / name).exists()]:
-        sys.exit(f"{folder / used[0]} exists already. Delete it, or choose another --out.")
+    if existing_names := [name for name in names if (folder / name).exists()]:
+        sys.exit(f"{folder / existing_names[0]} exists already. Delete it, or choose another --out.")
     if not has_prometheus():
         print("Prometheus is left out: it is not installed, or PROMETHEUS_RULES is not set.", file=sys.stderr)
     print(f"The runs are written to {folder}", file=sys.stderr)
@@ -67,8 +67,8 @@ def main() -> int:
             print(f"{path}: {error}", file=sys.stderr)
             continue
         if arguments.keep:
-            kept = keep(run)
-            print(f"{kept.name}: {kept.stat().st_size / 1000:.0f} kB", file=sys.stderr)
+            saved_path = keep(run)
+            print(f"{saved_path.name}: {saved_path.stat().st_size / 1000:.0f} kB", file=sys.stderr)
         results.append(result_of(run, FAULTS[run.truth.fault].expected, slowdown_of(run.product)))
         if arguments.course:
             print(*course(results[-1]), sep="\n")

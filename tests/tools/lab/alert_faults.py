@@ -1,4 +1,4 @@
-"""What deserves an alert and what does not, also while the monitor has trouble of its own."""
+"""Faults that should and should not raise an alert, including failures of the monitor itself."""
 
 import asyncio
 import itertools

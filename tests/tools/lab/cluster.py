@@ -1,4 +1,4 @@
-"""Real etcd members, the probe that gives the truth, the product and Prometheus. It all runs within `run.py`."""
+"""The lab environment inside `run.py`: real etcd members, the ground truth probe, the monitor and Prometheus."""
 
 import asyncio
 import base64
@@ -51,9 +51,9 @@ def b64(data: str | bytes) -> str:
 
 def issue(authority: trustme.CA, name: str, address: str, expires: datetime | None = None) -> None:
     """Write a certificate and its key to `PKI`."""
-    issued = authority.issue_cert(address, "127.0.0.1", BRIDGE, not_after=expires)
-    issued.cert_chain_pems[0].write_to_path(PKI / f"{name}.crt")
-    issued.private_key_pem.write_to_path(PKI / f"{name}.key")
+    certificate = authority.issue_cert(address, "127.0.0.1", BRIDGE, not_after=expires)
+    certificate.cert_chain_pems[0].write_to_path(PKI / f"{name}.crt")
+    certificate.private_key_pem.write_to_path(PKI / f"{name}.key")
 
 
 class Member:
@@ -301,8 +301,11 @@ class Lab:
         while True:
             await asyncio.sleep(1)
             with contextlib.suppress(aiohttp.ClientError, TimeoutError, ValueError):
-                async with asyncio.timeout(2), self.http.get(f"http://{address_of(MONITOR)}:9090/api/v1/alerts") as got:
-                    alerts = (await got.json(content_type=None))["data"]["alerts"]
+                async with (
+                    asyncio.timeout(2),
+                    self.http.get(f"http://{address_of(MONITOR)}:9090/api/v1/alerts") as response,
+                ):
+                    alerts = (await response.json(content_type=None))["data"]["alerts"]
                 self.note("alerts", alerts=sorted({(alert["labels"]["alertname"], alert["state"]) for alert in alerts}))
 
     async def close(self) -> None:

@@ -1,4 +1,4 @@
-"""What a right monitor says about a fault. Each fault declares it beside itself, with `@fault`."""
+"""The `@fault` decorator, which declares the expected diagnosis of a fault."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Runs a program on a disk with latency: `disk.py FILE PROGRAM...`. For Linux on x86-64.
+"""Run a program with simulated disk latency: `disk.py FILE PROGRAM...`. Requires Linux on x86-64.
 
 Each fdatasync takes 5 to 30 ms, and one in a thousand 100 to 400 ms. While FILE contains a number, each takes about
 that many seconds. Unlike `strace`, this costs nothing for other system calls.

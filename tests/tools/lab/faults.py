@@ -244,10 +244,10 @@ async def split_two_three(lab: Lab) -> None:
 @fault(HIDDEN)
 async def monitor_sees_one_follower(lab: Lab) -> None:
     await lab.build()
-    leader, other, seen = await lab.watch()
-    lab.begin(f"the cluster is healthy, but the monitor reaches only the follower {seen}")
+    leader, other, visible_follower = await lab.watch()
+    lab.begin(f"the cluster is healthy, but the monitor reaches only the follower {visible_follower}")
     cut([(MONITOR, leader), (MONITOR, other)])
-    await lab.hold_and_heal(seen)
+    await lab.hold_and_heal(visible_follower)
 
 
 @fault(Expected(("partitioned",), ("no_quorum_seen", "unreachable"), level="critical"))
@@ -414,13 +414,13 @@ async def too_many_requests(lab: Lab) -> None:
 @fault(Expected(("forced_cluster",), side_effects=GONE, level="critical", incidents=2, lost_members=2))
 async def force_new_cluster(lab: Lab) -> None:
     await lab.build()
-    *lost, survivor = await lab.watch()
-    lab.step(f"power off for ever: {names(lost)}", lost)
-    await asyncio.gather(*(member.power_off() for member in lost))
+    *lost_members, survivor = await lab.watch()
+    lab.step(f"power off for ever: {names(lost_members)}", lost_members)
+    await asyncio.gather(*(member.power_off() for member in lost_members))
     await sleep(20)
     lab.begin(f"{survivor} restarts with --force-new-cluster", involved=[survivor])
     await survivor.kill()
-    for member in lost:
+    for member in lost_members:
         member.is_probed = False
     survivor.start("--force-new-cluster")
     await sleep(lab.fault_s)

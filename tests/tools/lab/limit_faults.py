@@ -1,4 +1,4 @@
-"""Open files, slow links and mixed versions, each with what looks like it and is harmless."""
+"""Faults involving open file limits, slow links and mixed versions, each with a harmless look-alike."""
 
 import asyncio
 import signal
@@ -112,10 +112,10 @@ async def abandoned_upgrade(lab: Lab) -> None:
     shell(f"mount --bind {PRIVATE}/stat /proc/stat")
     lab.program = find_program("ETCD_OLD")
     await lab.build()
-    upgraded, *others = lab.members
-    await upgraded.stop()
-    upgraded.program = find_program("etcd")
-    upgraded.start()
-    await lab.wait_for_writes(upgraded)
-    lab.begin(f"only {upgraded} was upgraded, two hours ago", others)
+    upgraded_member, *others = lab.members
+    await upgraded_member.stop()
+    upgraded_member.program = find_program("etcd")
+    upgraded_member.start()
+    await lab.wait_for_writes(upgraded_member)
+    lab.begin(f"only {upgraded_member} was upgraded, two hours ago", others)
     await lab.watch()

@@ -1,4 +1,4 @@
-"""Faults that clients cause, each with a look-alike that harms nobody. Most have one member, to need little CPU."""
+"""Client-induced faults, each with a harmless look-alike. Most use one member to save CPU."""
 
 import asyncio
 import contextlib

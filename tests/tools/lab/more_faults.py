@@ -1,4 +1,4 @@
-"""Faults that were written without a look at the rules, to see how they do on what they were not derived from."""
+"""Hold-out faults, written without consulting the rules, to test how well the rules generalize."""
 
 import asyncio
 import contextlib
@@ -70,8 +70,8 @@ async def quota_exceeded(lab: Lab) -> None:
     await lab.hold(follower)
     alarms = await lab.order(leader, "maintenance/alarm", {"action": "GET"})
     lab.step("the database is compacted and defragmented", lab.members)
-    deleted = await lab.order(leader, "kv/deleterange", {"key": b64("large")})
-    await lab.order(leader, "kv/compaction", {"revision": deleted["header"]["revision"], "physical": True})
+    response = await lab.order(leader, "kv/deleterange", {"key": b64("large")})
+    await lab.order(leader, "kv/compaction", {"revision": response["header"]["revision"], "physical": True})
     await sleep(1)
     for member in lab.members:
         await lab.order(member, "maintenance/defragment", {})
@@ -152,13 +152,13 @@ async def data_diverges(lab: Lab) -> None:
 @fault(Expected(("stopped", "slow_disk"), ("unreachable",), incidents=2), needs=("strace",))
 async def killed_follower_and_slow_disk(lab: Lab) -> None:
     await lab.build()
-    leader, killed, slow = await lab.watch()
-    lab.begin(f"{killed} is killed, and each sync of {slow} takes 600 ms", [killed, slow])
-    await killed.kill()
+    leader, victim, slow = await lab.watch()
+    lab.begin(f"{victim} is killed, and each sync of {slow} takes 600 ms", [victim, slow])
+    await victim.kill()
     async with delayed_calls(lab, slow, "fdatasync,fsync", 0.6):
         await lab.hold(leader)
-    killed.start()
-    await lab.repaired(f"{killed} starts, and the disk is fast again")
+    victim.start()
+    await lab.repaired(f"{victim} starts, and the disk is fast again")
 
 
 @fault(Expected(("frozen",), ("unreachable",), level="critical"))

@@ -15,9 +15,9 @@ MONITOR: Final = "monitor"
 
 def shell(command: str, text: str = "") -> None:
     """Run shell commands with `text` as their input. Raises `RuntimeError` if one fails."""
-    done = subprocess.run(["sh", "-ec", command], input=text, capture_output=True, text=True)
-    if done.returncode:
-        raise RuntimeError(f"{command}: {done.stderr}")
+    process = subprocess.run(["sh", "-ec", command], input=text, capture_output=True, text=True)
+    if process.returncode:
+        raise RuntimeError(f"{command}: {process.stderr}")
 
 
 def address_of(host: str) -> str:

@@ -1,4 +1,4 @@
-"""Carries the connections between members, and delays their data. Not every kernel has netem."""
+"""A relay that delays traffic between members, since not every kernel has netem."""
 
 import asyncio
 import contextlib
@@ -45,9 +45,11 @@ class Relay:
 
     async def _copy(self, link: frozenset[str], reader: StreamReader, writer: StreamWriter) -> None:
         loop = asyncio.get_running_loop()
-        due = 0.0
+        due_s = 0.0
         with contextlib.closing(writer):
             while data := await reader.read(65536):
-                due = max(due + 1e-6, loop.time() + self._delays_s.get(link, 0))  # in order, also when the delay falls
-                loop.call_at(due, writer.write, data)
-            await asyncio.sleep(due - loop.time() + 0.01)
+                due_s = max(
+                    due_s + 1e-6, loop.time() + self._delays_s.get(link, 0)
+                )  # in order, also when the delay falls
+                loop.call_at(due_s, writer.write, data)
+            await asyncio.sleep(due_s - loop.time() + 0.01)

@@ -1,4 +1,4 @@
-"""Runs one script in private namespaces, so that no network, mount or process is left when it ends. Needs root."""
+"""Run a script in private namespaces, so that it leaves no networks, mounts or processes behind. Requires root."""
 
 import asyncio
 import os

@@ -1,4 +1,4 @@
-"""Monitors that poll less often, as those of an overloaded recorder do.
+"""Monitors with a reduced polling rate, as on an overloaded recorder.
 
 `slowed` derives their observations from a recording. As a program, this is `helios-desktop` with the slowdown
 in its first argument.

@@ -1,4 +1,4 @@
-"""Delays or drops the packets of one host, including those that open a connection. Not every kernel has netem."""
+"""Delay or drop one host's packets, including connection handshakes, since not every kernel has netem."""
 
 import asyncio
 import os

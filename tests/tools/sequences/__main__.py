@@ -1,4 +1,4 @@
-"""Judges incidents and alerts after random sequences of two to four faults. See docs/contributing/labs.md."""
+"""Evaluate incidents and alerts after random sequences of two to four faults. See docs/contributing/labs.md."""
 
 import sys
 from collections import Counter
@@ -27,16 +27,16 @@ def _report(runs: Iterable[tuple[str, Recording]], *, verbose: bool) -> None:
     for name, recording in runs:
         truth = recording.truth
         (history, judgments) = recording.judged()
-        wrong = mistakes(judgments)
-        counts.update(verdict for verdict, _about in judgments)
-        counts.update({"runs": 1, "runs with a mistake": int(bool(wrong)), "alerts sent": len(history.sent())})
+        errors = mistakes(judgments)
+        counts.update(verdict for verdict, _detail in judgments)
+        counts.update({"runs": 1, "runs with a mistake": int(bool(errors)), "alerts sent": len(history.sent())})
         counts["faults"] += sum(fault.is_visible for fault in truth.faults)
         counts["false seconds"] += len(
             {at for _, item in judgments if isinstance(item, FalseSeconds) for at in item.at}
         )
         if verbose:
             print(f"=== {name}\n{history.text(truth.lines())}")
-        for mistake in wrong:
+        for mistake in errors:
             print(f"{name}: {mistake}")
     for row in ("runs", "runs with a mistake", "faults", *Verdict, "false seconds", "alerts sent"):
         print(f"{counts[row]:5} {row}")
@@ -83,8 +83,8 @@ def record(folder: Path, *, seed: int, count: int, jobs: int) -> None:
 @_verbose
 def judge_recordings(paths: tuple[Path, ...], *, verbose: bool) -> None:
     """Judge recordings, or folders of them; by default the kept recordings."""
-    found = (sorted(path.glob(f"*{SUFFIX}")) if path.is_dir() else [path] for path in paths or [RECORDINGS])
-    recordings = ((file.name.removesuffix(SUFFIX), read_recording(file)) for files in found for file in files)
+    path_groups = (sorted(path.glob(f"*{SUFFIX}")) if path.is_dir() else [path] for path in paths or [RECORDINGS])
+    recordings = ((file.name.removesuffix(SUFFIX), read_recording(file)) for files in path_groups for file in files)
     _report(recordings, verbose=verbose)
 
 

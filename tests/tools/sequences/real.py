@@ -1,4 +1,4 @@
-"""Runs a sequence of faults on real etcd members, in the private namespaces of the lab."""
+"""Run a fault sequence on real etcd members in the lab's private namespaces."""
 
 import asyncio
 import signal
@@ -77,19 +77,19 @@ async def _script(seed: int, lab: Lab) -> None:
 
 def read_folder(folder: Path) -> Recording:
     """Return the recording of a run. Raises `ValueError` if the run is incomplete or useless."""
-    probed = read_truth(folder)
-    if was_slow_before(probed):
+    lab_truth = read_truth(folder)
+    if was_slow_before(lab_truth):
         raise ValueError("run it again: the probe was slow before the first fault")
-    zero = probed.zero_ns / NS
+    zero = lab_truth.zero_ns / NS
     faults = tuple(
         TrueFault(round(row["began"] - zero, 2), round(row["t"] - zero, 2), row["fault"], row["node"])
         for row in read_lines(folder / "truth.jsonl")
         if row["kind"] == "injected"
     )
-    pauses = [(since, min(until, probed.end)) for since, until in gaps(probed)]
+    pauses = [(since, min(until, lab_truth.end)) for since, until in gaps(lab_truth)]
     outages = (TrueOutage(since, until, until - since >= _VISIBLE_S) for since, until in pauses if until - since > 1)
-    truth = SequenceTruth(faults, tuple(outages), probed.end)
-    return Recording(truth, probed.zero_ns, read_observations(folder / "product.helios"))
+    truth = SequenceTruth(faults, tuple(outages), lab_truth.end)
+    return Recording(truth, lab_truth.zero_ns, read_observations(folder / "product.helios"))
 
 
 if __name__ == "__main__":

@@ -111,8 +111,8 @@ class Safety:
         for index in range(first_new, log.last_index + 1):
             entry = _entry_at(log, index)
             prev_term = log.term_at(index - 1)
-            known = self._entries.setdefault((index, entry.term), (entry, prev_term))
-            if known != (entry, prev_term):
+            first_record = self._entries.setdefault((index, entry.term), (entry, prev_term))
+            if first_record != (entry, prev_term):
                 raise ViolationError("Log Matching", f"{node} has a different entry {index} of term {entry.term}")
 
     def _check_election(self, node: str, log: RaftLog, term: int) -> None:

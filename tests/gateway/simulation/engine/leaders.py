@@ -1,4 +1,4 @@
-"""Finds the leader of a simulation."""
+"""Find the leader of a simulation."""
 
 from helios_gateway.simulation.engine.simulation import Simulation
 

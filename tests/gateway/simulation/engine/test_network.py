@@ -1,4 +1,4 @@
-"""When messages arrive, and in which order scheduled actions run."""
+"""Simulated message delivery and event queue ordering."""
 
 import random
 
@@ -77,11 +77,11 @@ def test_healing_a_node_leaves_the_faults_of_other_nodes() -> None:
 @pytest.mark.parametrize("has_callback", [False, True])
 def test_event_queue_runs_actions_in_order(has_callback: bool) -> None:
     event_queue = EventQueue()
-    done: list[tuple[float, str]] = []
+    calls: list[tuple[float, str]] = []
     callback_s: list[float] = []
 
     def run(name: str) -> None:
-        done.append((event_queue.now, name))
+        calls.append((event_queue.now, name))
 
     def after_each() -> None:
         callback_s.append(event_queue.now)
@@ -89,7 +89,7 @@ def test_event_queue_runs_actions_in_order(has_callback: bool) -> None:
     for at_s, name in ((2.0, "late"), (1.0, "first"), (1.0, "second"), (1.0, "third"), (2.5, "never")):
         event_queue.schedule(at_s, run, name)
     event_queue.run_until(2.0, after_each if has_callback else None)
-    assert done == [(1.0, "first"), (1.0, "second"), (1.0, "third"), (2.0, "late")]
+    assert calls == [(1.0, "first"), (1.0, "second"), (1.0, "third"), (2.0, "late")]
     assert callback_s == ([1.0, 1.0, 1.0, 2.0] if has_callback else [])
     event_queue.run_until(2.25, None)
     assert event_queue.now == 2.25

@@ -1,4 +1,4 @@
-"""Faults of a process and of its disk, and what a Go gateway believes about them."""
+"""Process and disk faults, and how a Go gateway reports them."""
 
 import pytest
 
@@ -39,11 +39,11 @@ def test_frozen_leader_is_replaced_and_follows_once_thawed() -> None:
     successor = leader_of(simulation)
     simulation.apply(Thaw(leader))
     simulation.advance(1.0)
-    thawed = simulation.view(leader)
-    assert thawed.role == "Follower"
-    assert thawed.leader == successor
-    assert thawed.uptime.sessions == before.uptime.sessions
-    assert thawed.commit_index > before.commit_index
+    thawed_view = simulation.view(leader)
+    assert thawed_view.role == "Follower"
+    assert thawed_view.leader == successor
+    assert thawed_view.uptime.sessions == before.uptime.sessions
+    assert thawed_view.commit_index > before.commit_index
 
 
 def test_frozen_process_can_be_stopped() -> None:
@@ -75,9 +75,9 @@ def test_cluster_with_empty_disks_starts_in_term_1() -> None:
     for node in simulation.members():
         simulation.apply(Start(node, empty_disk=True))
     simulation.advance(3.0)
-    restarted = simulation.view(leader_of(simulation))
-    assert restarted.term <= 2
-    assert restarted.commit_index < commit_index
+    leader_view = simulation.view(leader_of(simulation))
+    assert leader_view.term <= 2
+    assert leader_view.commit_index < commit_index
 
 
 def test_member_that_was_never_started_counts_for_the_quorum() -> None:
@@ -112,7 +112,7 @@ def test_jitter_varies_the_delay() -> None:
     assert latency.p99_ms > latency.p50_ms + 50.0
 
 
-def test_leader_without_check_quorum_keeps_its_role_while_partitioned() -> None:
+def test_partitioned_leader_stays_without_check_quorum() -> None:
     simulation, leader, _follower = running_cluster(settings=RaftSettings(check_quorum=False))
     simulation.apply(Partition((leader,)))
     simulation.advance(38.0)
@@ -123,7 +123,7 @@ def test_leader_without_check_quorum_keeps_its_role_while_partitioned() -> None:
 # What a Go gateway believes (wire.md §9)
 
 
-def test_go_gateway_calls_a_peer_reachable_although_its_packets_are_dropped() -> None:
+def test_go_gateway_reports_blackholed_peer_reachable() -> None:
     simulation, leader, follower = running_cluster()
     simulation.apply(Partition((follower,)))
     simulation.advance(20.0)
@@ -139,7 +139,7 @@ def test_go_gateway_calls_a_peer_reachable_although_its_packets_are_dropped() ->
     assert match_index < view.commit_index
 
 
-def test_go_gateway_calls_a_stopped_peer_unreachable() -> None:
+def test_go_gateway_reports_stopped_peer_unreachable() -> None:
     simulation, leader, follower = running_cluster()
     simulation.apply(Stop(follower))
     simulation.advance(1.0)
@@ -151,7 +151,7 @@ def test_go_gateway_calls_a_stopped_peer_unreachable() -> None:
     assert as_go_gateway(simulation.view(leader)).latency[follower].consecutive_errors == 0
 
 
-def test_go_gateway_counts_requests_that_hung_until_a_hundred_others_have_followed() -> None:
+def test_go_gateway_keeps_hung_requests_for_100_samples() -> None:
     simulation, leader, follower = running_cluster()
     simulation.apply(Freeze(follower))
     simulation.advance(20.0)
@@ -178,10 +178,10 @@ def test_log_index_of_a_go_gateway_restarts_after_a_snapshot() -> None:
     simulation.advance(3.0)
     view = simulation.view(leader)
     snapshot = view.snapshots[0]
-    reported = as_go_gateway(view)
-    assert reported.last_log_index == view.last_log_index - snapshot.index < reported.commit_index
-    assert reported.commit_index == reported.last_applied == snapshot.index
+    go_view = as_go_gateway(view)
+    assert go_view.last_log_index == view.last_log_index - snapshot.index < go_view.commit_index
+    assert go_view.commit_index == go_view.last_applied == snapshot.index
     # Once the new index has passed the old commit index, entries are applied again.
     simulation.advance(15.0)
-    reported = as_go_gateway(simulation.view(leader))
-    assert snapshot.index < reported.commit_index <= reported.last_log_index
+    go_view = as_go_gateway(simulation.view(leader))
+    assert snapshot.index < go_view.commit_index <= go_view.last_log_index

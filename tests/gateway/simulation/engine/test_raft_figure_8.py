@@ -95,7 +95,7 @@ class Figure8:
         self.deliver_messages()
 
 
-def test_leader_does_not_commit_entries_of_earlier_terms_by_counting() -> None:
+def test_old_term_entries_are_not_committed_by_count() -> None:
     figure = Figure8(Raft)
     figure.run()
     assert figure.committed == 0, "the crash reset its commit index, and no entry of its new term is committed"

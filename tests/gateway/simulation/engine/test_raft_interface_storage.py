@@ -1,4 +1,4 @@
-"""The log, the configurations and the snapshots on the disk of a server."""
+"""A server's persistent Raft storage: log, configurations and snapshots."""
 
 from helios_gateway.simulation.engine.raft_interface import (
     Configuration,
@@ -69,7 +69,7 @@ def test_configuration_after_a_snapshot_is_kept() -> None:
     assert configuration_indices(storage) == [3, 7]
 
 
-def test_installed_snapshot_keeps_later_entries_if_the_log_matches() -> None:
+def test_snapshot_keeps_later_entries_of_matching_log() -> None:
     for index, left, configurations in ((4, 6, [4, 7]), (7, 3, [7]), (10, 0, [10])):
         storage = ten_entries()
         storage.install_snapshot(snapshot(index, (index + 1) // 2))
@@ -92,7 +92,7 @@ def test_installed_snapshot_replaces_a_log_that_does_not_match() -> None:
         assert storage.configurations == [(index, FOUR)]
 
 
-def test_state_machine_size_is_that_of_the_latest_values() -> None:
+def test_state_machine_size_counts_latest_values() -> None:
     machine = StateMachine(snapshot(0, 0))
     machine.apply(
         [LogEntry(1, Put(1, 7, 100)), LogEntry(1, None), LogEntry(1, Put(2, 8, 50)), LogEntry(1, Put(3, 7, 30))]

@@ -106,14 +106,14 @@ def test_append_entries_of_an_older_term_is_rejected() -> None:
     assert server.raft.leader == ""
 
 
-def test_append_entries_after_a_gap_is_rejected_with_the_last_index() -> None:
+def test_append_after_gap_returns_last_index() -> None:
     server = SingleServer(1, 2)
     assert server.receive(append((4, 2), 2)) == [AppendReply("a", "b", 9, 5, False, 2)]
     assert server.raft.leader == "b"
     assert server.raft.storage.term == 9
 
 
-def test_append_entries_with_a_conflict_is_rejected_with_the_index_before_that_term() -> None:
+def test_append_conflict_returns_index_before_term() -> None:
     server = SingleServer(1, 1, 2, 2, 2)
     assert server.receive(append((5, 4), 4)) == [AppendReply("a", "b", 9, 5, False, 2)]
     server.receive(append((4, 2), term=9, commit=4))
@@ -134,16 +134,16 @@ def test_log_is_truncated_only_by_a_conflict() -> None:
 
 def test_follower_commits_only_entries_that_match_the_leader() -> None:
     server = SingleServer(1, 1, 1, 1)
-    committed = []
+    commit_indices = []
     for prev_index, commit in ((2, 4), (2, 1), (4, 3), (4, 9)):
         server.receive(append((prev_index, 1), commit=commit))
-        committed.append((server.raft.commit_index, len(server.raft.machine.values)))
-    assert committed == [(2, 2), (2, 2), (3, 3), (4, 4)]
+        commit_indices.append((server.raft.commit_index, len(server.raft.machine.values)))
+    assert commit_indices == [(2, 2), (2, 2), (3, 3), (4, 4)]
 
 
-def test_vote_is_granted_once_per_term_and_only_for_an_up_to_date_log() -> None:
+def test_one_vote_per_term_for_up_to_date_log() -> None:
     server = SingleServer(1, 2, 2)
-    granted = []
+    votes = []
     for term, last, sender in (
         (3, (9, 1), "b"),
         (4, (2, 2), "b"),
@@ -155,8 +155,8 @@ def test_vote_is_granted_once_per_term_and_only_for_an_up_to_date_log() -> None:
     ):
         (reply,) = server.receive(vote(term, last, sender=sender), LATER_S)
         assert isinstance(reply, VoteReply)
-        granted.append((reply.term, reply.is_granted))
-    assert granted == [(3, False), (4, False), (5, True), (5, False), (5, True), (6, True), (6, False)]
+        votes.append((reply.term, reply.is_granted))
+    assert votes == [(3, False), (4, False), (5, True), (5, False), (5, True), (6, True), (6, False)]
 
 
 def test_vote_is_kept_for_the_whole_term() -> None:
@@ -180,7 +180,7 @@ def test_vote_is_kept_for_the_whole_term() -> None:
         assert server.receive(vote(2, (9, 9), sender="c"), 2 * LATER_S) == [VoteReply("a", "c", 2, 5, False)]
 
 
-def test_vote_requests_are_ignored_while_there_is_a_leader_except_in_a_transfer() -> None:
+def test_known_leader_blocks_votes_except_transfer() -> None:
     server = SingleServer(1)
     server.receive(append((1, 1), term=2), LATER_S)
     assert server.receive(vote(3, (9, 9)), LATER_S + 0.99) == [VoteReply("a", "b", 2, 5, False)]
@@ -190,7 +190,7 @@ def test_vote_requests_are_ignored_while_there_is_a_leader_except_in_a_transfer(
     assert server.receive(vote(4, (9, 9)), LATER_S + 1.0) == [VoteReply("a", "b", 4, 5, True)]
 
 
-def test_candidate_requests_votes_and_becomes_leader_with_a_majority() -> None:
+def test_candidate_wins_with_majority() -> None:
     server = SingleServer(1, 2)
     requests = server.tick(2.0)
     assert requests == [RequestVote("a", peer, 3, number, 2, 2, False) for number, peer in enumerate("bc", 1)]
@@ -207,7 +207,7 @@ def test_candidate_requests_votes_and_becomes_leader_with_a_majority() -> None:
     ]
 
 
-def test_candidate_votes_for_itself_and_follows_the_leader_of_its_term() -> None:
+def test_candidate_votes_for_self_and_yields_to_leader() -> None:
     server = SingleServer(1)
     server.tick(2.0)
     assert server.receive(vote(2, (9, 9)), LATER_S) == [VoteReply("a", "b", 2, 5, False)]
@@ -247,12 +247,12 @@ def test_leader_steps_down_on_a_newer_term_in_any_reply() -> None:
         assert server.raft.storage.voted_for == ""
 
 
-def test_leader_commits_with_a_majority_and_moves_next_index_back_after_a_rejection() -> None:
+def test_majority_commit_and_next_index_backtracking() -> None:
     server = leader(1, 1, 1)
-    (again,) = server.receive(AppendReply("b", "a", 2, 9, False, 1))
-    assert isinstance(again, AppendEntries)
-    assert again.prev_index == 1
-    assert [entry.term for entry in again.entries] == [1, 1, 2]
+    (retry,) = server.receive(AppendReply("b", "a", 2, 9, False, 1))
+    assert isinstance(retry, AppendEntries)
+    assert retry.prev_index == 1
+    assert [entry.term for entry in retry.entries] == [1, 1, 2]
     assert server.receive(AppendReply("b", "a", 2, 9, True, 3)) == []
     assert server.raft.commit_index == 0  # entries of an older term are not counted (section 5.4.2)
     server.receive(AppendReply("b", "a", 2, 9, True, 4))
@@ -280,13 +280,13 @@ def test_follower_that_needs_compacted_entries_gets_a_snapshot() -> None:
     snapshot = RaftSnapshot(5, 3, THREE, {}, 0)
     server.receive(InstallSnapshot("c", "a", 3, 5, snapshot))
     server.become_leader()
-    sent = [server.receive(AppendReply("b", "a", 4, 9, False, 4), now) for now in (0.0, 1.4, 1.5)]
-    assert [[message.snapshot for message in some if isinstance(message, InstallSnapshot)] for some in sent] == [
+    batches = [server.receive(AppendReply("b", "a", 4, 9, False, 4), now) for now in (0.0, 1.4, 1.5)]
+    assert [[message.snapshot for message in batch if isinstance(message, InstallSnapshot)] for batch in batches] == [
         [snapshot],
         [],  # the first may still be on its way
         [snapshot],
     ]
-    request_ids = [message.request_id for some in sent for message in some if not isinstance(message, TimeoutNow)]
+    request_ids = [message.request_id for batch in batches for message in batch if not isinstance(message, TimeoutNow)]
     assert request_ids == sorted(set(request_ids))  # a reply is matched to its request by this id
     server.receive(SnapshotReply("b", "a", 4, 9, 5), 1.5)
     to_b, _ = server.tick(1.5)
@@ -295,12 +295,14 @@ def test_follower_that_needs_compacted_entries_gets_a_snapshot() -> None:
     assert to_b.entries == (LogEntry(4, None),)
 
 
-def test_follower_far_behind_gets_entries_without_waiting_for_heartbeats() -> None:
+def test_lagging_follower_catches_up_between_heartbeats() -> None:
     server = leader(*[1] * 12)
-    sent = server.receive(AppendReply("b", "a", 2, 9, False, 0))
+    messages = server.receive(AppendReply("b", "a", 2, 9, False, 0))
     for index in (4, 8, 12):
-        sent += server.receive(AppendReply("b", "a", 2, 9, True, index))
-    assert [(request.prev_index, len(request.entries)) for request in sent if isinstance(request, AppendEntries)] == [
+        messages += server.receive(AppendReply("b", "a", 2, 9, True, index))
+    assert [
+        (request.prev_index, len(request.entries)) for request in messages if isinstance(request, AppendEntries)
+    ] == [
         (0, 4),
         (4, 4),
         (8, 4),
@@ -317,7 +319,7 @@ def test_leader_steps_down_without_quorum() -> None:
         assert server.raft.storage.term == 2
 
 
-def test_requests_are_accepted_only_by_a_leader_without_a_pending_transfer() -> None:
+def test_requests_need_leader_without_pending_transfer() -> None:
     server = SingleServer(1)
     put = Put(9, 9, 1)
     assert not server.raft.propose(put)
@@ -360,29 +362,29 @@ def test_timeout_now_starts_an_election_unless_its_term_is_old() -> None:
     assert requests == [RequestVote("a", peer, 4, number, 1, 1, True) for number, peer in enumerate("bc", 1)]
 
 
-def test_installed_snapshot_replaces_uncommitted_entries_and_an_older_one_is_ignored() -> None:
+def test_install_snapshot_replaces_log_unless_older() -> None:
     server = SingleServer(1, 1, 1)
     values = {1: Put(7, 1, 40)}
-    sent = RaftSnapshot(5, 4, Configuration(("a", "b")), values, 40)
-    assert server.receive(InstallSnapshot("b", "a", 9, 5, sent)) == [SnapshotReply("a", "b", 9, 5, 5)]
+    snapshot = RaftSnapshot(5, 4, Configuration(("a", "b")), values, 40)
+    assert server.receive(InstallSnapshot("b", "a", 9, 5, snapshot)) == [SnapshotReply("a", "b", 9, 5, 5)]
     raft = server.raft
     assert raft.commit_index == 5
     assert raft.last_applied == 5
     assert raft.machine.values == values
     assert raft.configuration.voters == ("a", "b")
-    assert ("snapshot_installed", sent) in server.environment.calls
+    assert ("snapshot_installed", snapshot) in server.environment.calls
     call_count = len(server.environment.calls)
     for index in (4, 5):
-        known = RaftSnapshot(index, 4, THREE, {}, 0)
-        assert server.receive(InstallSnapshot("b", "a", 9, 6, known)) == [SnapshotReply("a", "b", 9, 6, 5)]
+        old_snapshot = RaftSnapshot(index, 4, THREE, {}, 0)
+        assert server.receive(InstallSnapshot("b", "a", 9, 6, old_snapshot)) == [SnapshotReply("a", "b", 9, 6, 5)]
     assert server.receive(InstallSnapshot("b", "a", 8, 7, RaftSnapshot(9, 8, THREE, {}, 0))) == [
         SnapshotReply("a", "b", 9, 7, 5)
     ]
-    assert raft.storage.snapshot == sent
+    assert raft.storage.snapshot == snapshot
     assert len(server.environment.calls) == call_count
 
 
-def test_snapshot_has_the_state_at_its_start_and_only_one_is_written_at_a_time() -> None:
+def test_snapshots_capture_start_state_one_at_a_time() -> None:
     server = SingleServer(1, 1, 1)
     assert not server.raft.start_snapshot()
     assert not server.raft.finish_snapshot()
@@ -392,11 +394,11 @@ def test_snapshot_has_the_state_at_its_start_and_only_one_is_written_at_a_time()
     server.receive(append((3, 1), commit=3))
     assert server.raft.finish_snapshot()
     assert server.raft.storage.log.base_index == 0  # the trailing entries stay in the log
-    taken = server.raft.storage.snapshot
-    assert taken.index == 2
-    assert taken.term == 1
-    assert sorted(taken.values) == [1, 2]
-    assert taken.size_bytes == 2
+    snapshot = server.raft.storage.snapshot
+    assert snapshot.index == 2
+    assert snapshot.term == 1
+    assert sorted(snapshot.values) == [1, 2]
+    assert snapshot.size_bytes == 2
     assert server.raft.start_snapshot()
 
 
@@ -464,7 +466,7 @@ def test_leader_that_removes_itself_ignores_earlier_commits() -> None:
     assert roles == [(4, RaftState.LEADER), (5, RaftState.FOLLOWER)]
 
 
-def test_removed_server_can_campaign_until_its_removal_is_committed() -> None:
+def test_server_can_campaign_until_removal_commits() -> None:
     for commit, peers in ((1, ["b", "c"]), (2, [])):
         server = SingleServer(1)
         removal = LogEntry(9, Configuration(("b", "c")))

@@ -1,6 +1,6 @@
 """The safety properties of the Raft paper (figure 3), checked after every step while random faults are injected.
 
-Broken variants of Raft show that the checks work. The one of figure 8 has a test of its own.
+Broken variants of Raft show that the checks work. The figure 8 variant has its own test.
 """
 
 import random
@@ -71,17 +71,17 @@ def unreliable_cluster(seed: int, raft_class: type[Raft] = Raft) -> tuple[Simula
 def random_fault(simulation: Simulation, rng: random.Random) -> ClusterFault:
     members = simulation.members()
     node = rng.choice(members)
-    some = tuple(rng.sample(members, rng.randint(1, max(1, len(members) // 2))))
+    subset = tuple(rng.sample(members, rng.randint(1, max(1, len(members) // 2))))
     faults: list[tuple[ClusterFault, int]] = [
         (Stop(node), 4),
         (Start(node), 6),
         (Freeze(node), 2),
         (Thaw(node), 4),
         (SlowDisk(node, rng.choice((0.0, 0.0, 100.0))), 2),
-        (Partition(some), 3),
-        (Partition(some, one_way=True), 3),
+        (Partition(subset), 3),
+        (Partition(subset, one_way=True), 3),
         (Heal(), 3),
-        (Heal(some), 2),
+        (Heal(subset), 2),
         (Slow(rng.uniform(0.0, 300.0), rng.choice((None, node))), 2),
         (PacketLoss(rng.uniform(0.0, 0.5), rng.choice((None, node))), 2),
         (Add() if len(members) < 7 else Remove(node), 2),
@@ -176,7 +176,7 @@ def test_election_safety_check_detects_double_votes() -> None:
 
 
 @pytest.mark.fuzz
-def test_leader_completeness_check_detects_votes_for_outdated_logs() -> None:
+def test_completeness_check_detects_stale_log_votes() -> None:
     violation = first_violation(VotesForAnyLog, seeds=100)
     assert violation is not None
     assert violation.rule in ("Leader Completeness", "State Machine Safety")

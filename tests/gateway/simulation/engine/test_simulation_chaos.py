@@ -22,16 +22,16 @@ SEEDS = 1000 if IS_FUZZING else 6
 
 
 def by_node(events: list[SimulationEvent]) -> dict[str, list[SimulationEvent]]:
-    grouped: dict[str, list[SimulationEvent]] = defaultdict(list)
+    events_by_node: dict[str, list[SimulationEvent]] = defaultdict(list)
     for event in events:
-        grouped[event.node].append(event)
-    return grouped
+        events_by_node[event.node].append(event)
+    return events_by_node
 
 
 @pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.parametrize("nodes", [3, 5])
-def test_each_node_reports_events_of_all_types_in_the_first_minutes(nodes: int) -> None:
+def test_each_node_soon_reports_all_event_types(nodes: int) -> None:
     for seed in range(SEEDS):
         simulation = Simulation(seed=seed, nodes=nodes)
         first_minute = by_node(simulation.advance(60.0))
@@ -61,7 +61,7 @@ def test_chaos_works_with_any_number_of_nodes(nodes: int) -> None:
 
 
 @pytest.mark.slow
-def test_calm_simulation_has_only_load_and_snapshots() -> None:
+def test_stable_simulation_has_only_load_and_snapshots() -> None:
     for seed in range(3):
         simulation = Simulation(seed=seed, is_stable=True)
         assert {type(event) for event in simulation.advance(300.0)} == {SnapshotTaken, MetricsChanged}
@@ -69,14 +69,14 @@ def test_calm_simulation_has_only_load_and_snapshots() -> None:
 
 def test_load_varies_over_time() -> None:
     simulation = Simulation(seed=5, is_stable=True)
-    committed = []
+    commits = []
     for _ in range(30):
         before = simulation.view("node1").commit_index
         simulation.advance(5.0)
-        committed.append((simulation.view("node1").commit_index - before) / 5.0)
-    assert min(committed) >= 8
-    assert max(committed) <= 60
-    assert max(committed) > 1.5 * min(committed)
+        commits.append((simulation.view("node1").commit_index - before) / 5.0)
+    assert min(commits) >= 8
+    assert max(commits) <= 60
+    assert max(commits) > 1.5 * min(commits)
 
 
 @pytest.mark.slow
@@ -90,7 +90,7 @@ def test_chaos_adds_and_removes_the_same_node_repeatedly() -> None:
     assert changes[:4] == [("added", "node4"), ("removed", "node4"), ("added", "node4"), ("removed", "node4")]
 
 
-def test_chaos_keeps_its_node_if_the_user_has_removed_all_others() -> None:
+def test_chaos_does_not_remove_last_node() -> None:
     simulation = Simulation(seed=8, nodes=1)
     simulation.advance(35.0)
     assert simulation.members() == ("node1", "node2")

@@ -1,4 +1,4 @@
-"""What the gateway relies on: reproducible events, correct views, and rejection of impossible faults."""
+"""The simulation's contract with the gateway: reproducible events, correct views and rejection of invalid faults."""
 
 import math
 from collections.abc import Callable
@@ -85,12 +85,12 @@ def test_events_do_not_depend_on_the_step_size() -> None:
 
 def test_reading_views_has_no_side_effects() -> None:
     unread = Simulation(seed=6)
-    read = Simulation(seed=6)
+    inspected_simulation = Simulation(seed=6)
     events = []
     for _ in range(120):
-        events += read.advance(1.0)
-        for node in read.members():
-            read.view(node)
+        events += inspected_simulation.advance(1.0)
+        for node in inspected_simulation.members():
+            inspected_simulation.view(node)
     assert events == unread.advance(120.0)
 
 
@@ -137,7 +137,7 @@ def test_latency_increases_on_a_slow_link() -> None:
     assert after[slow].aggregated.count >= after[slow].append_entries.count
 
 
-def test_stopped_peer_is_unreachable_after_three_errors_until_it_replies() -> None:
+def test_stopped_peer_is_unreachable_after_three_errors() -> None:
     simulation = Simulation(seed=2, is_stable=True)
     simulation.advance(5.0)
     leader = leader_of(simulation)
@@ -163,8 +163,8 @@ def test_restart_keeps_the_log_and_is_recorded_in_the_uptime() -> None:
     simulation.advance(5.0)
     leader = leader_of(simulation)
     before = simulation.view(leader)
-    (stopped,) = simulation.apply(Stop(leader))
-    assert stopped == Stopped(simulation.now_s, leader, "stop")
+    (stop_event,) = simulation.apply(Stop(leader))
+    assert stop_event == Stopped(simulation.now_s, leader, "stop")
     stopped_view = simulation.view(leader)
     assert stopped_view.is_running is False
     assert stopped_view.role == "Follower"
@@ -184,11 +184,11 @@ def test_restart_keeps_the_log_and_is_recorded_in_the_uptime() -> None:
     assert second.start_s == pytest.approx(first.end_s + 5.0)
 
 
-def test_added_node_gets_the_log_and_every_node_reports_the_peer_change() -> None:
+def test_added_node_gets_log_and_is_reported_by_all() -> None:
     simulation = Simulation(seed=9, is_stable=True)
     simulation.advance(60.0)
-    (started,) = simulation.apply(Add())
-    assert started == Started(simulation.now_s, "node4")
+    (start_event,) = simulation.apply(Add())
+    assert start_event == Started(simulation.now_s, "node4")
     changes = [event for event in simulation.advance(3.0) if isinstance(event, PeerChanged)]
     assert {change.node for change in changes if change.peer_id == "node4"} == {"node1", "node2", "node3"}
     assert {change.peer_id for change in changes if change.node == "node4"} == {"node1", "node2", "node3"}
@@ -210,13 +210,13 @@ def test_snapshot_transfer_takes_time_according_to_its_size() -> None:
     added_s = simulation.now_s
     simulation.apply(Add("node4"))
     simulation.advance(10.0)
-    received = simulation.view("node4").snapshots[0]
-    assert received.creation_ms is None
-    assert received.size_bytes > 200_000
-    assert received.created_s - added_s == pytest.approx(received.size_bytes / 100_000.0, abs=0.1)
+    snapshot = simulation.view("node4").snapshots[0]
+    assert snapshot.creation_ms is None
+    assert snapshot.size_bytes > 200_000
+    assert snapshot.created_s - added_s == pytest.approx(snapshot.size_bytes / 100_000.0, abs=0.1)
 
 
-def test_removal_without_quorum_completes_when_there_is_a_quorum() -> None:
+def test_removal_waits_for_quorum() -> None:
     simulation = Simulation(seed=9, is_stable=True)
     leader = leader_of(simulation)
     others = [node for node in simulation.members() if node != leader]
@@ -248,13 +248,13 @@ def test_snapshot_duration_depends_on_its_size() -> None:
     simulation = Simulation(seed=9, is_stable=True)
     simulation.advance(8.0)
     assert simulation.apply(TakeSnapshot("node2")) == []
-    (taken,) = [event for event in simulation.advance(1.0) if isinstance(event, SnapshotTaken)]
-    assert taken.duration_ms == pytest.approx((taken.at_s - (simulation.now_s - 1.0)) * 1e3)
-    assert taken.size_bytes > 200 * 50
+    (snapshot_event,) = [event for event in simulation.advance(1.0) if isinstance(event, SnapshotTaken)]
+    assert snapshot_event.duration_ms == pytest.approx((snapshot_event.at_s - (simulation.now_s - 1.0)) * 1e3)
+    assert snapshot_event.size_bytes > 200 * 50
     (record,) = simulation.view("node2").snapshots
-    assert record.index == taken.index
-    assert record.term == taken.term
-    assert record.size_bytes == taken.size_bytes
+    assert record.index == snapshot_event.index
+    assert record.term == snapshot_event.term
+    assert record.size_bytes == snapshot_event.size_bytes
 
 
 def test_snapshot_is_recorded_even_if_no_entry_is_compacted() -> None:
@@ -316,12 +316,12 @@ INVALID: list[tuple[ClusterFault, str]] = [
 @pytest.mark.parametrize(("fault", "field"), INVALID, ids=str)
 def test_invalid_fault_is_rejected_without_side_effects(fault: ClusterFault, field: str) -> None:
     simulation = Simulation(seed=1)
-    untouched = Simulation(seed=1)
+    control = Simulation(seed=1)
     with pytest.raises(FaultError) as error:
         simulation.apply(fault)
     assert error.value.field == field
     assert error.value.reason
-    assert simulation.advance(5.0) == untouched.advance(5.0)
+    assert simulation.advance(5.0) == control.advance(5.0)
 
 
 def rejection(*faults: ClusterFault) -> Callable[[Simulation], str]:
@@ -390,9 +390,9 @@ def test_speed_or_step_out_of_range_is_rejected(fault: Fault, field: str) -> Non
     ],
 )
 def test_fault_is_decoded_from_json(raw: str, fault: Fault) -> None:
-    read = msgspec.json.decode(raw, type=Fault)
-    assert read == fault
-    check(read)
+    decoded_fault = msgspec.json.decode(raw, type=Fault)
+    assert decoded_fault == fault
+    check(decoded_fault)
 
 
 @pytest.mark.parametrize("seconds", [-0.1, math.nan, math.inf])

@@ -16,15 +16,15 @@ FOLDER = FIXTURES / "transcripts"
 
 @pytest.mark.parametrize("transcript", sorted(FOLDER.glob("*.txt")), ids=lambda transcript: str(transcript.stem))
 def test_transcript_matches_the_simulation(transcript: Path) -> None:
-    played = play(transcript.read_text("utf-8"))
+    output = play(transcript.read_text("utf-8"))
     if os.environ.get("HELIOS_REWRITE") == "1":
-        transcript.write_text(played, "utf-8")
-    assert played == transcript.read_text("utf-8")
+        transcript.write_text(output, "utf-8")
+    assert output == transcript.read_text("utf-8")
 
 
 def test_wrong_events_in_a_transcript_are_replaced() -> None:
-    played = play("$ cluster of 3, seed 4\n$ stop node1\n>    0.0 s  node2 stopped (stop)\n")
-    assert played == "$ cluster of 3, seed 4\n$ stop node1\n>    0.0 s  node1 stopped (stop)\n"
+    output = play("$ cluster of 3, seed 4\n$ stop node1\n>    0.0 s  node2 stopped (stop)\n")
+    assert output == "$ cluster of 3, seed 4\n$ stop node1\n>    0.0 s  node1 stopped (stop)\n"
 
 
 @pytest.mark.parametrize(

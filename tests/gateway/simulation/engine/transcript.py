@@ -153,8 +153,8 @@ class _Player:
             return f"{node} is stopped"
         peers = " ".join(peer.id for peer in view.peers) or "no peers"
         follows = f" of {view.leader}" if view.leader not in ("", node) else ""
-        received = sum(snapshot.creation_ms is None for snapshot in view.snapshots)
-        snapshots = f", {received} snapshot received" if received else ""
+        received_count = sum(snapshot.creation_ms is None for snapshot in view.snapshots)
+        snapshots = f", {received_count} snapshot received" if received_count else ""
         return (
             f"{node} {view.role}{follows}, term {view.term}, committed {view.commit_index} of {view.last_log_index}, "
             f"with {peers}{snapshots}"
