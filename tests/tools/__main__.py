@@ -28,17 +28,17 @@ def _module(name: str, *arguments: str) -> tuple[str, ...]:
 
 TOOLS: Final = {
     "simulate-faults": Tool(
-        "Judge the monitor on simulated random faults.", _module("tests.tools.simulate_faults"), True
+        "Check diagnoses of random simulated faults.", _module("tests.tools.simulate_faults"), True
     ),
-    "sequences": Tool("Judge incidents and alerts after several faults.", _module("tests.tools.sequences"), True),
-    "lab": Tool("Judge the monitor on real etcd under faults. As root; 15 min.", _module("tests.tools.lab"), True),
-    "histories": Tool("Write the incidents and alerts of the kept recordings.", _module("tests.tools.histories")),
+    "sequences": Tool("Check incidents and alerts for fault sequences.", _module("tests.tools.sequences"), True),
+    "lab": Tool("Check diagnoses of real etcd faults. Needs root; 15 min.", _module("tests.tools.lab"), True),
+    "histories": Tool("Regenerate the expected incidents of each recording.", _module("tests.tools.histories")),
     "texts": Tool("Save all texts about the fixtures, to compare two versions.", _module("tests.tools.texts"), True),
     "wine": Tool("Run the quick tests for Windows under Wine.", _module("tests.tools.wine"), True),
     "chaos": Tool("Break etcd and its recorder at random; check the alerts.", _module("tests.tools.chaos"), True),
     "attack-recorder": Tool("Let a hostile etcd attack a recorder. 5 min.", _module("tests.tools.hostile_etcd"), True),
-    "gallery": Tool("Draw each panel in each state; find cut or faint text.", _module("tests.tools.gallery"), True),
-    "screenshots": Tool("Draw the pictures of the docs.", _module("tests.tools.pictures", "docs/pictures")),
+    "gallery": Tool("Render all panel states; find clipped or faint text.", _module("tests.tools.gallery"), True),
+    "screenshots": Tool("Regenerate the screenshots in the docs.", _module("tests.tools.pictures", "docs/pictures")),
     "animation": Tool(
         "Record the README's animation. Needs ImageMagick.", _module("tests.tools.animation", "docs/pictures/demo.gif")
     ),
