@@ -1,4 +1,4 @@
-"""A panel of graphs in a window of its own."""
+"""Fixtures for testing the graphs panel without the main window."""
 
 import pytest
 from PySide6.QtCore import QSettings
@@ -12,13 +12,13 @@ from helios_system.tasks import Tasks
 
 @pytest.fixture
 def panel(qtbot: QtBot, view: ViewContext, settings: QSettings) -> GraphsPanel:
-    """Return a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
-    made = GraphsPanel(view, settings, Tasks())
-    qtbot.addWidget(made)
-    made.resize(1_000, 300)
-    made.set_heights(2, 100)
-    made.show()
-    return made
+    """Return a visible top-level panel that is 1,000 pixels wide and fits two graphs."""
+    graphs_panel = GraphsPanel(view, settings, Tasks())
+    qtbot.addWidget(graphs_panel)
+    graphs_panel.resize(1_000, 300)
+    graphs_panel.set_heights(2, 100)
+    graphs_panel.show()
+    return graphs_panel
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Reads what was painted: where the texts are, and which pixels have a colour."""
+"""Helpers for inspecting painted output: text positions and runs of coloured pixels."""
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import pairwise
@@ -17,66 +17,69 @@ from helios_protocol.timestamps import NS
 NAMES = ("a.example.org", "b.example.org")
 WIDTH = 1_000
 SCALE = TimeScale(0, WIDTH * NS, WIDTH)
-"""One pixel is one second."""
+"""Time scale of one second per pixel."""
 STYLE = GraphStyle(DARK, Dimensions(), TimeStyle.UTC, short_names(NAMES), {}, (), ())
 
 
 class Text(NamedTuple):
-    """A painted text, with the x of its ends and the y of its centre."""
+    """A painted string, with the x coordinates of its edges and the y coordinate of its centre."""
 
     left: float
     right: float
     middle: float
-    words: str
+    content: str
 
 
 class _Painter(QPainter):
     texts: list[Text]
 
     def drawText(self, *arguments: Any, **_options: Any) -> Any:
-        area, _alignment, words = arguments
+        area, _alignment, content = arguments
         area = self.transform().mapRect(area)
-        right = area.left() + QFontMetricsF(self.font()).horizontalAdvance(words)
-        self.texts.append(Text(area.left(), right, area.center().y(), words))
+        right = area.left() + QFontMetricsF(self.font()).horizontalAdvance(content)
+        self.texts.append(Text(area.left(), right, area.center().y(), content))
 
 
 def painted(paint: Callable[[QPainter], None]) -> tuple[QImage, list[Text]]:
-    """Return a picture without its texts, and these from left to right. Fail if they overlap or are cut off."""
-    picture = QImage(WIDTH, 60, QImage.Format.Format_RGB32)
-    picture.fill(DARK.background)
-    painter = _Painter(picture)
+    """Call `paint` and return the image and its strings, ordered from left to right.
+
+    Strings are captured instead of drawn. The test fails if they overlap or are clipped.
+    """
+    image = QImage(WIDTH, 60, QImage.Format.Format_RGB32)
+    image.fill(DARK.background)
+    painter = _Painter(image)
     painter.texts = []
     with painter:
         paint(painter)
     texts = sorted(painter.texts)
     assert all(0 <= text.left <= text.right <= WIDTH for text in texts)
     assert all(first.right + 4 < second.left for first, second in pairwise(texts))
-    return picture, texts
+    return image, texts
 
 
-def row(picture: QImage, y: int) -> list[QColor]:
-    return [picture.pixelColor(x, y) for x in range(picture.width())]
+def row(image: QImage, y: int) -> list[QColor]:
+    return [image.pixelColor(x, y) for x in range(image.width())]
 
 
-def column(picture: QImage, x: int) -> list[QColor]:
-    return [picture.pixelColor(x, y) for y in range(picture.height())]
+def column(image: QImage, x: int) -> list[QColor]:
+    return [image.pixelColor(x, y) for y in range(image.height())]
 
 
 def filled(pixels: Sequence[QColor], colour: QColor, gap: int = 0) -> list[int]:
-    """Return start and end of each stretch in a colour, which can have gaps up to this width."""
-    return _edges((at for at, pixel in enumerate(pixels) if pixel == colour), gap)
+    """Return the start and end of each run of `colour`, ignoring gaps of up to `gap` pixels."""
+    return _edges((position for position, pixel in enumerate(pixels) if pixel == colour), gap)
 
 
 def marked(pixels: Sequence[QColor], gap: int = 0) -> list[int]:
-    """Return start and end of each stretch in any colour except that of the background."""
-    return _edges((at for at, pixel in enumerate(pixels) if pixel != DARK.background), gap)
+    """Return the start and end of each run of non-background pixels, ignoring gaps of up to `gap` pixels."""
+    return _edges((position for position, pixel in enumerate(pixels) if pixel != DARK.background), gap)
 
 
-def _edges(places: Iterable[int], gap: int) -> list[int]:
+def _edges(positions: Iterable[int], gap: int) -> list[int]:
     edges: list[int] = []
-    for at in places:
-        if edges and at - edges[-1] <= gap:
-            edges[-1] = at + 1
+    for position in positions:
+        if edges and position - edges[-1] <= gap:
+            edges[-1] = position + 1
         else:
-            edges += [at, at + 1]
+            edges += [position, position + 1]
     return edges

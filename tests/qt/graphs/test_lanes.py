@@ -1,4 +1,4 @@
-"""The lanes are bars with their words inside."""
+"""Tests for painting the leader and fault lanes."""
 
 from typing import get_args
 
@@ -26,11 +26,11 @@ from tests.support.fakes import FakeCluster
 pytestmark = pytest.mark.usefixtures("qapp")
 GUTTER = 100
 MIDDLE = STYLE.dimensions.lane // 2
-LEADING = ClusterState(leaderships=(LeadershipSpan(NAMES[0], 1, 0),))
+LEADER_STATE = ClusterState(leaderships=(LeadershipSpan(NAMES[0], 1, 0),))
 
 
 def paint(state: ClusterState, *rows: Row, node: str = NAMES[0]) -> tuple[QImage, list[Text]]:
-    """Draw the lane of a node, so that the x of a pixel is its second."""
+    """Paint a node's lane, scaled so that each x coordinate equals the time in seconds."""
     lanes = Lanes()
     scale = TimeScale(GUTTER * NS, WIDTH * NS, WIDTH - GUTTER)
     lanes.update([GraphPeriod(0, 1_200 * NS, state, SeriesStore())], fault_bars(rows), scale)
@@ -38,10 +38,13 @@ def paint(state: ClusterState, *rows: Row, node: str = NAMES[0]) -> tuple[QImage
     return painted(lambda painter: lanes.paint(painter, STYLE, GUTTER))
 
 
-def test_bars_have_the_words_that_fit_inside_and_the_shortest_fault_is_seen() -> None:
+def test_bar_labels_and_geometry() -> None:
+    """Labels are shortened to fit their bars, and even a zero-length fault is visible."""
     stops = (fault("stopped", NAMES[0], *span_s) for span_s in ((300, 400), (470, 490), (520, 520)))
-    picture, texts = paint(LEADING, *stops, fault("slow_replication", NAMES[0], 700, None))
-    assert [(text.left, text.words) for text in texts] == [
+
+    image, texts = paint(LEADER_STATE, *stops, fault("slow_replication", NAMES[0], 700, None))
+
+    assert [(text.left, text.content) for text in texts] == [
         (0, "a"),
         (104, "★ leader, term 1"),
         (304, "down"),
@@ -51,36 +54,43 @@ def test_bars_have_the_words_that_fit_inside_and_the_shortest_fault_is_seen() ->
         (524, "★ leader, term 1"),
         (704, "★ slow"),
     ]
-    assert filled(row(picture, MIDDLE), DARK.critical_fill) == [300, 399, 470, 489, 520, 523]
-    assert filled(row(picture, MIDDLE), DARK.warning_fill) == [700, 999]
-    top, bottom = filled(column(picture, 200), DARK.accent_fill)
+    assert filled(row(image, MIDDLE), DARK.critical_fill) == [300, 399, 470, 489, 520, 523]
+    assert filled(row(image, MIDDLE), DARK.warning_fill) == [700, 999]
+
+    # Labels are centred vertically.
+    top, bottom = filled(column(image, 200), DARK.accent_fill)
     assert bottom - top > STYLE.dimensions.axis
     assert {text.middle for text in texts} == {(top + bottom) / 2}
 
 
-def test_nobody_leads_without_a_status() -> None:
-    off = Gap("", "topic_off", 800 * NS, topic=Topic.STATUS)
-    picture, texts = paint(replace(LEADING, blind_spans=(NoDataSpan(500 * NS, 550 * NS),), off_spans=(off,)))
-    assert filled(row(picture, MIDDLE), DARK.accent_fill) == [100, 499, 550, 799]
-    assert texts[-1].words == "status is turned off"
+def test_no_leader_bar_without_status() -> None:
+    status_gap = Gap("", "topic_off", 800 * NS, topic=Topic.STATUS)
+
+    image, texts = paint(replace(LEADER_STATE, blind_spans=(NoDataSpan(500 * NS, 550 * NS),), off_spans=(status_gap,)))
+
+    assert filled(row(image, MIDDLE), DARK.accent_fill) == [100, 499, 550, 799]
+    assert texts[-1].content == "status is turned off"
 
 
-def test_long_name_ends_before_its_lane() -> None:
-    _picture, (name,) = paint(LEADING, node="i" * 99)
+def test_long_node_name_fits_in_gutter() -> None:
+    _image, (name,) = paint(LEADER_STATE, node="i" * 99)
+
     assert name.right < GUTTER
 
 
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=["dark", "light"])
 @pytest.mark.parametrize("kind", get_args(PartKind))
-def test_words_contrast_with_their_bar(theme: Theme, kind: PartKind) -> None:
+def test_bar_label_contrast(theme: Theme, kind: PartKind) -> None:
     assert contrast(*bar_colours(theme, kind)) >= 4.5
 
 
-def test_event_behind_a_lane_is_the_first_of_the_most_severe_of_its_node(live: FakeCluster) -> None:
+def test_event_at_prefers_severe_then_earliest(live: FakeCluster) -> None:
     live.wait(1)
     live.frame("node1", "snapshot", {"index": 950, "size_bytes": 1})
     for node in ("node2", "node3"):
         live.frame(node, "error", {"error": f"disk of {node} full"})
     log = live.monitor.log
-    found = [event_at(log, live.now_ns, node) for node in (None, "node1", "node3", "other")]
-    assert [number and log[number].node for number in found] == ["node2", "node1", "node3", None]
+
+    event_numbers = [event_at(log, live.now_ns, node) for node in (None, "node1", "node3", "other")]
+
+    assert [number and log[number].node for number in event_numbers] == ["node2", "node1", "node3", None]

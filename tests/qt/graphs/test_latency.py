@@ -1,4 +1,4 @@
-"""The latency graph and its two menus."""
+"""Tests for the latency graph and its RPC and statistic menus."""
 
 import pytest
 from PySide6.QtCore import QSettings, Qt
@@ -18,25 +18,30 @@ from tests.support.recordings import go_on
 
 def entries(menu: QComboBox) -> list[str]:
     assert menu.isVisible()
-    return [menu.itemText(at) for at in range(menu.count())]
+    return [menu.itemText(index) for index in range(menu.count())]
 
 
 @pytest.mark.slow
-def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_menu_entries_and_keyboard_selection(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
     assert drawn(panel).labels.rpc_menu.isHidden()
+
     run(live, 5)
     panel.redraw()
     assert entries(drawn(panel).labels.rpc_menu) == ["append_entries"]
     assert entries(panel.labels.statistic_menu)[:4] == ["p99", "p50 and p99", "p90", "p50"]
+
     panel.setFocus()
     user.press(panel, "Tab, Tab, Down")
     assert graph(panel).current == {"node2 p50": 1, "node2 p99": 4, "node3 p50": 0.5, "node3 p99": 2}
+
+    # An RPC is offered once the server has reported it.
     for p99_ms in (30.0, 40.0, 40.0):
         live.now_s += 1
         latency_report(live, p99_ms, "request_vote")
     panel.redraw()
     assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
+
     user.press(panel, "Up, Shift+Tab, Down")
     assert graph(panel).definition.title == "request_vote p99"
     assert max(value for _at_s, _name, value in samples(panel)) == 40
@@ -44,47 +49,55 @@ def test_menus_offer_what_was_sent_and_work_by_keyboard(panel: GraphsPanel, live
 
 @pytest.mark.slow
 @pytest.mark.parametrize("scale", [1.0, 1.6, 2.0])
-def test_menus_stay_above_the_plot_with_a_large_font(
+def test_menus_fit_above_plot_with_large_font(
     panel: GraphsPanel, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, scale: float
 ) -> None:
     monkeypatch.setattr(dimensions, "text_scale", lambda: scale)
     run(live, 5)
     show(panel.view, live.monitor)
     panel.set_heights(1, 90)
-    first = drawn(panel).labels.rpc_menu.geometry()
-    second = panel.labels.statistic_menu.geometry()
-    assert first.right() < second.left()
+
+    rpc_rect = drawn(panel).labels.rpc_menu.geometry()
+    statistic_rect = panel.labels.statistic_menu.geometry()
+    assert rpc_rect.right() < statistic_rect.left()
     assert panel.labels.title_of(graph(panel)).geometry().bottom() < panel.drawn[0].area.top()
-    assert second.height() >= panel.labels.statistic_menu.fontMetrics().height()
+    assert statistic_rect.height() >= panel.labels.statistic_menu.fontMetrics().height()
+
     user.click(panel.labels.statistic_menu)
     choices = panel.labels.statistic_menu.view()
     assert choices.minimumWidth() > choices.sizeHintForColumn(0)
+
     user.press(choices, "Down, Return")
     assert drawn(panel).selection.statistic == "p50 and p99"
 
 
-def test_server_without_percentiles_offers_none(panel: GraphsPanel, live: FakeCluster) -> None:
-    panel.choose_latency("install_snapshot", "p99")  # for another cluster
+def test_unreported_percentiles_are_not_offered(panel: GraphsPanel, live: FakeCluster) -> None:
+    panel.choose_latency("install_snapshot", "p99")  # as if chosen for another cluster
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
     for _second in range(3):
         go_on(live, 1)
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats, "request_vote": stats}})
+
     show(panel.view, live.monitor)
     assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
     assert entries(panel.labels.statistic_menu) == ["avg, min, max", "avg", "min", "max"]
+
     panel.labels.statistic_menu.setFocus()
     user.press(panel, "End")
     assert graph(panel).current == {"max": 10}
 
 
 @pytest.mark.slow
-def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_aggregate_is_separate_from_append_entries(panel: GraphsPanel, live: FakeCluster) -> None:
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
     peers = {"node2": {"peer_id": "node2", "aggregated": stats | {"p99_value_ms": 7}}}
     go_on(live, 1)
     live.frame("node1", "latency", {"aggregated": {"": stats, "append_entries": stats}, "peers": peers})
+
     show(panel.view, live.monitor)
+
     assert entries(drawn(panel).labels.rpc_menu) == ["all RPCs", "append_entries", ""]
+
     for rpc, current in ("all RPCs", {"node2": 7}), ("append_entries", {"avg": 2.5, "min": 1, "max": 10}):
         panel.choose_latency(rpc, "p99")
         assert graph(panel).current == current
@@ -92,7 +105,8 @@ def test_mix_of_all_rpcs_is_not_called_append_entries(panel: GraphsPanel, live: 
 
 
 @pytest.mark.slow
-def test_default_has_the_most_samples_in_view_until_the_user_chooses(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_default_rpc_has_most_visible_samples(panel: GraphsPanel, live: FakeCluster) -> None:
+    """The default follows the visible range until the user chooses an RPC."""
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10, "p99_value_ms": 7}
     run(live, 30)
     for _second in range(3):
@@ -108,47 +122,54 @@ def test_default_has_the_most_samples_in_view_until_the_user_chooses(panel: Grap
     assert drawn(panel).labels.rpc_menu.currentText() == "append_entries"
 
 
-def test_mix_in_the_past_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_past_aggregate_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -> None:
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10, "p99_value_ms": 700}
     live.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": {"peer_id": "node2", "aggregated": stats}}})
     run(live, 5)
+
     show(panel.view, live.monitor)
+
     assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "all RPCs"]
+
     for rpc, peak in ("append_entries", 4), ("all RPCs", 700):
         panel.choose_latency(rpc, "p99")
         assert max(value for _at_s, _name, value in samples(panel)) == peak
 
 
 @pytest.mark.slow
-def test_statistic_of_totals_is_drawn_and_named_as_what_it_is(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_cumulative_statistics_are_labelled(panel: GraphsPanel, live: FakeCluster) -> None:
     for count in range(1, 9):
         go_on(live, 1)
         stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 10}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
     show(panel.view, live.monitor)
+
     panel.choose_latency("append_entries", "mean")
     assert graph(panel).current["mean"] == pytest.approx(2.5001)
     assert "between two messages" in graph(panel).definition.caption
+
     panel.choose_latency("append_entries", "max")
     assert "between two messages" not in graph(panel).definition.caption
     assert {sample[1:] for sample in samples(panel)} == {("max since start", 10)}
 
 
-def test_latency_that_an_earlier_version_stored_is_shown(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
+def test_legacy_latency_keys_are_migrated(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
     settings.setValue("graphs", '{"shown": ["lag", "rpc::p90", "median_latency"]}')
-    made = GraphsPanel(view, settings, Tasks())
-    qtbot.addWidget(made)
-    assert made.shown.keys == ["lag", "latency"]
+
+    new_panel = GraphsPanel(view, settings, Tasks())
+    qtbot.addWidget(new_panel)
+
+    assert new_panel.shown.keys == ["lag", "latency"]
 
 
 @pytest.mark.slow
-def test_extremes_since_the_start_are_only_in_the_legend_until_they_are_clicked(
-    panel: GraphsPanel, live: FakeCluster
-) -> None:
+def test_cumulative_extremes_plotted_on_click(panel: GraphsPanel, live: FakeCluster) -> None:
+    """The minimum and maximum since start appear only in the legend until they are clicked."""
     for count in range(1, 9):
         go_on(live, 1)
         stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 900}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
+
     show(panel.view, live.monitor)
     assert legend(panel)[1:] == [
         ["mean", "2.5 ms", "2.5 ms", "2.5 ms"],
@@ -156,9 +177,11 @@ def test_extremes_since_the_start_are_only_in_the_legend_until_they_are_clicked(
         ["min since start", "1 ms", "", ""],
         ["max since start", "900 ms", "", ""],
     ]
-    strokes = {shown.line.name: panel.drawn[0].pen_of(shown.line)[1] for shown in graph(panel).lines}
+
+    strokes = {trace.line.name: panel.drawn[0].pen_of(trace.line)[1] for trace in graph(panel).lines}
     assert strokes == {"mean": Qt.PenStyle.SolidLine, "avg since start": Qt.PenStyle.DashLine}
     assert graph(panel).axis.top < 10
+
     table = panel.labels.tables[0]
     user.click_row(table, table.model().index(3, 0))
     assert legend(panel)[3:] == [["min since start", "\N{EN DASH}", "", ""], ["max since start", *["900 ms"] * 3]]
@@ -176,11 +199,11 @@ def test_each_leader_has_own_legend_rows(panel: GraphsPanel, live: FakeCluster) 
     rows = {name: values for name, *values in legend(panel)[1:]}
     assert rows["node1 avg"] == ["7 ms", "40 ms", "40 ms"]
     assert rows["node2 avg"] == ["\N{EN DASH}", "2 ms", "2 ms"]
-    placed = panel.drawn[0]
-    pens = {trace.line.name: placed.pen_of(trace.line) for trace in graph(panel).lines}
+    layout = panel.drawn[0]
+    pens = {trace.line.name: layout.pen_of(trace.line) for trace in graph(panel).lines}
     assert pens.keys() == rows.keys()
-    assert pens["node1 avg"] == (placed.style.colour_of("node1"), Qt.PenStyle.SolidLine)
-    assert pens["node2 max"] == (placed.style.colour_of("node2"), Qt.PenStyle.DotLine)
+    assert pens["node1 avg"] == (layout.style.colour_of("node1"), Qt.PenStyle.SolidLine)
+    assert pens["node2 max"] == (layout.style.colour_of("node2"), Qt.PenStyle.DotLine)
 
     panel.view.navigator.select_time((START_S + 32) * NS)
     assert graph(panel).current == {"node2 avg": 2, "node2 min": 1, "node2 max": 4}
@@ -204,7 +227,7 @@ def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: Fak
     assert [row[0] for row in legend(panel)[1:3]] == ["node2 avg", "node1 avg"]
 
     (commits,) = graph(panel, "commit_rate").lines
-    assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text, "they belong to no node"
+    assert panel.drawn[1].pen_of(commits.line)[0] == panel.view.theme.text, "commits belong to no node"
 
 
 def test_legend_stays_after_unsubscribing(panel: GraphsPanel, live: FakeCluster) -> None:

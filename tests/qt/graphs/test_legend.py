@@ -1,4 +1,4 @@
-"""The table beside a graph, the pinned time, and notes."""
+"""Tests for graph legends, the pinned time and note markers."""
 
 import pytest
 
@@ -13,7 +13,7 @@ from tests.support.recordings import go_on
 
 @pytest.fixture
 def spike(panel: GraphsPanel, live: FakeCluster) -> None:
-    """Let node2 be slow from second 31 to 40."""
+    """Show a cluster in which node2 has a latency spike from second 31 to 40."""
     for seconds, p99_ms in ((30, 4.0), (10, 400.0), (20, 4.0), (1, 5.0)):
         run(live, seconds, p99_ms)
     show(panel.view, live.monitor)
@@ -21,89 +21,103 @@ def spike(panel: GraphsPanel, live: FakeCluster) -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("spike")
-def test_table_has_the_last_the_usual_and_the_highest_value(panel: GraphsPanel) -> None:
+def test_legend_shows_latest_usual_and_peak(panel: GraphsPanel) -> None:
     assert legend(panel) == [
         ["", "now", "usually", "peak"],
         ["node1", "leader", "\N{EN DASH}", "\N{EN DASH}"],
         ["node2", "5 ms", "4 ms", "400 ms"],
         ["node3", "2 ms", "2 ms", "2 ms"],
     ]
+
     panel.range.select(START_S + 32, START_S + 38)
     assert legend(panel)[2] == ["node2", "400 ms", "4 ms", "400 ms"]
+
     panel.range.select(START_S + 5, START_S + 25)
     assert legend(panel)[2] == ["node2", "4 ms", "4 ms", "4 ms"]
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("spike")
-def test_click_or_enter_on_a_name_isolates_its_line(panel: GraphsPanel) -> None:
+def test_click_or_enter_toggles_line_isolation(panel: GraphsPanel) -> None:
     table = drawn(panel).labels.tables[0]
+
     user.click_row(table, table.model().index(2, 0))
     assert [line.line.name for line in graph(panel).lines] == ["node3"]
+
     table.setFocus()
     user.press(panel, "Return")
     assert [line.line.name for line in graph(panel).lines] == ["node2", "node3"]
 
 
-def test_lines_without_room_are_counted_and_the_highest_is_in_view(panel: GraphsPanel, live: FakeCluster) -> None:
-    user.point(panel)  # a table under the pointer does not scroll by itself
+def test_overflow_shows_count_and_highest_line(panel: GraphsPanel, live: FakeCluster) -> None:
+    user.point(panel)  # a table under the cursor does not auto-scroll
     names = [f"node{number}" for number in range(2, 12)]
     for _second in range(3):
         go_on(live, 1)
-        usual = {"count": 9, "avg_value_ms": 1, "min_value_ms": 1, "max_value_ms": 99, "p50_value_ms": 1}
-        stats = {name: usual | {"p90_value_ms": 1, "p99_value_ms": 90 if name == "node11" else 2} for name in names}
+        base_stats = {"count": 9, "avg_value_ms": 1, "min_value_ms": 1, "max_value_ms": 99, "p50_value_ms": 1}
+        stats = {
+            name: base_stats | {"p90_value_ms": 1, "p99_value_ms": 90 if name == "node11" else 2} for name in names
+        }
         peers = {name: {"peer_id": name, "append_entries": item} for name, item in stats.items()}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats["node2"]}, "peers": peers})
+
     show(panel.view, live.monitor)
+
     titles, *rows = legend(panel)
     assert [row[0] for row in rows] == ["node1", *names]
     assert titles[0] == "9 of 11"
+
     table = panel.labels.tables[0]
     assert table.viewport().rect().contains(table.visualRect(table.model().index(10, 0)))
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("spike")
-def test_click_pins_a_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_click_pins_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> None:
     user.click(panel, place(panel, START_S + 35.3))
     user.point(panel.labels.tables[0])
     run(live, 5)
     panel.refresh()
-    titles, _leader, slow, _other = legend(panel)
+    titles, _leader, slow_row, _other = legend(panel)
     assert titles[1] == "at 22:13:55"
-    assert slow[1] == "400 ms"
-    panel.view.navigator.go_back()  # the window does this on Esc
+    assert slow_row[1] == "400 ms"
+
+    panel.view.navigator.go_back()  # the main window does this on Esc
     assert legend(panel)[2][1] == "4 ms"
 
 
 @pytest.mark.usefixtures("spike")
-def test_note_is_a_mark_with_its_text(panel: GraphsPanel) -> None:
+def test_note_has_marker_and_tooltip(panel: GraphsPanel) -> None:
     panel.show_rows([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)], ())
+
     assert [marker.is_note for marker in drawn(panel).drawn[0].style.markers] == [True]
     assert tip(panel, place(panel, START_S + 20)).startswith("switch replaced")
 
 
-def test_usual_value_leaves_out_a_fault_that_fills_most_of_the_range(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_usual_value_excludes_long_fault(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 10)
     run(live, 20, 400)
     show(panel.view, live.monitor)
+
     drawn(drawn(panel)).show_rows((), [fault_row("slow_disk", 11, None)])
+
     assert legend(panel)[2] == ["node2", "400 ms", "4 ms", "400 ms"]
 
 
 @pytest.mark.slow
-def test_selected_time_has_its_values_although_the_topic_was_turned_off_since(
-    panel: GraphsPanel, live: FakeCluster
-) -> None:
+def test_past_values_shown_after_unsubscribing(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 10)
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, ALL_TOPICS - {Topic.LATENCY})
     go_on(live, 10)
     show(panel.view, live.monitor)
+
     table = drawn(panel).labels.tables[0]
     button = panel.labels.title_of(graph(panel)).turn_on
     assert table.isVisible()
     assert button.isVisible() is True
+
+    # Select a time at which the topic was still on.
     user.click(panel, place(panel, START_S + 5))
     assert legend(panel)[2][:2] == ["node2", "4 ms"]
     assert table.isVisible() is True
@@ -116,15 +130,17 @@ def test_selected_time_has_its_values_although_the_topic_was_turned_off_since(
     ("name", "width", "is_whole"),
     [("node10", 700, True), ("frankfurtmain", 1_200, True), ("frankfurtmain", 800, False), ("x" * 60, 1_200, False)],
 )
-def test_legend_grows_for_a_long_name_only_if_the_plot_has_room_to_spare(
+def test_legend_widens_if_space_allows(
     panel: GraphsPanel, live: FakeCluster, name: str, width: int, is_whole: bool
 ) -> None:
     stats = {"count": 9, "avg_value_ms": 2, "min_value_ms": 1, "max_value_ms": 9, "p99_value_ms": 4.44}
     for _second in range(5):
         go_on(live, 1)
         live.frame("node1", "latency", {"aggregated": {}, "peers": {name: {"peer_id": name, "append_entries": stats}}})
+
     panel.resize(width, panel.height())
     show(panel.view, live.monitor)
+
     assert (name in [row[0] for row in legend(drawn(panel))]) is is_whole
     assert panel.drawn[0].area.width() >= 0.52 * width
 

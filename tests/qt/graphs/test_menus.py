@@ -1,4 +1,6 @@
-"""The context menu of a graph, and the graphs' entries in the menu bar and the palette."""
+"""Tests for the graph context menu and the graph commands in the menu bar and palette."""
+
+from typing import NamedTuple
 
 import pytest
 from PySide6.QtCore import QEvent
@@ -14,8 +16,17 @@ from tests.support.qt import user
 from tests.support.qt.graphs import drawn, graph, labels, run
 
 
+class MenuStep(NamedTuple):
+    """A context menu interaction, with the expected entries and the resulting graph titles."""
+
+    graph_index: int
+    entries: list[str]
+    choice: str
+    titles: list[str]
+
+
 @pytest.fixture(autouse=True)
-def _shown(panel: GraphsPanel, live: FakeCluster) -> None:
+def _show_cluster(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 12)
     live.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": 5}})
     show(panel.view, live.monitor)
@@ -23,16 +34,19 @@ def _shown(panel: GraphsPanel, live: FakeCluster) -> None:
 
 
 def entries(menu: QMenu) -> list[str]:
+    """Return the menu's labels, with disabled entries in parentheses."""
     return [action.text() if action.isEnabled() else f"({action.text()})" for action in menu.actions()]
 
 
 def titles(panel: GraphsPanel) -> list[str]:
-    return [placed.graph.definition.title for placed in drawn(panel).drawn]
+    return [layout.graph.definition.title for layout in drawn(panel).drawn]
 
 
 def context_menu(panel: GraphsPanel, number: int) -> QMenu:
-    at = drawn(panel).drawn[number].area.center().toPoint()
-    QApplication.sendEvent(panel, QContextMenuEvent(QContextMenuEvent.Reason.Mouse, at, panel.mapToGlobal(at)))
+    position = drawn(panel).drawn[number].area.center().toPoint()
+    QApplication.sendEvent(
+        panel, QContextMenuEvent(QContextMenuEvent.Reason.Mouse, position, panel.mapToGlobal(position))
+    )
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)
     return menu
@@ -40,71 +54,82 @@ def context_menu(panel: GraphsPanel, number: int) -> QMenu:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("actions")
-def test_context_menu_moves_enlarges_and_removes_its_graph(panel: GraphsPanel) -> None:
+def test_context_menu_move_enlarge_remove(panel: GraphsPanel) -> None:
     enlarge = "Enlarge (Esc to go back)"
-    both = ["Commits", "Latency p99"]
-    always = ["", "Automatic scale", "Linear scale", "Logarithmic scale", "Threshold…"]
-    always += ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…"]
-    for number, offered, choice, expected in (
-        (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Move down", both),
-        (1, [enlarge, "Move up", "(Move down)", "Remove graph"], "Enlarge", ["Latency p99"]),
-        (0, ["Show all graphs", "Move up", "(Move down)", "Remove graph"], "Move up", both[::-1]),
-        (0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Remove", ["Commits"]),
-        (0, [enlarge, "(Move up)", "(Move down)", "(Remove graph)"], "Enlarge", ["Commits"]),
-    ):
-        menu = context_menu(panel, number)
-        assert entries(menu) == offered + always
-        user.choose_in(menu, choice)
-        assert titles(panel) == expected
+    swapped_titles = ["Commits", "Latency p99"]
+    common_entries = ["", "Automatic scale", "Linear scale", "Logarithmic scale", "Threshold…"]
+    common_entries += ["", "Copy as data", "Save as CSV…", "Copy as picture", "Save as picture…"]
+    steps = [
+        MenuStep(0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Move down", swapped_titles),
+        MenuStep(1, [enlarge, "Move up", "(Move down)", "Remove graph"], "Enlarge", ["Latency p99"]),
+        MenuStep(0, ["Show all graphs", "Move up", "(Move down)", "Remove graph"], "Move up", swapped_titles[::-1]),
+        MenuStep(0, [enlarge, "(Move up)", "Move down", "Remove graph"], "Remove", ["Commits"]),
+        MenuStep(0, [enlarge, "(Move up)", "(Move down)", "(Remove graph)"], "Enlarge", ["Commits"]),
+    ]
+
+    for step in steps:
+        menu = context_menu(panel, step.graph_index)
+        assert entries(menu) == step.entries + common_entries
+
+        user.choose_in(menu, step.choice)
+        assert titles(panel) == step.titles
+
         QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
         assert not panel.findChildren(QMenu)
 
 
 @pytest.mark.slow
-async def test_first_graph_is_copied_unless_another_is_pointed_at(panel: GraphsPanel, actions: GraphActions) -> None:
+async def test_copy_uses_hovered_or_first_graph(panel: GraphsPanel, actions: GraphActions) -> None:
     commands = {action.title: action for action in actions.create_actions()}
     clipboard = QApplication.clipboard()
     assert list(commands)[:2] == ["Latency", "Commits"]
+
     panel.setFocus()
-    before = QCursor.pos()
+    original_position = QCursor.pos()
     for area, title in (panel.drawn[1].area, "Commits"), (panel.axis_area, "Latency p99"):
         QCursor.setPos(panel.mapToGlobal(area.center().toPoint()))
         user.press(panel, "Ctrl+C")
         await drawn(panel).tasks.wait()
         assert clipboard.text().startswith(f"Time\t{title}")
-    QCursor.setPos(before)
+
+    QCursor.setPos(original_position)
+
     commands["Copy a graph as &picture"].run()
     assert not clipboard.image().isNull()
 
 
-def test_palette_brings_a_graph_into_view_also_with_room_for_one(panel: GraphsPanel, actions: GraphActions) -> None:
+def test_palette_reveals_graph_if_only_one_fits(panel: GraphsPanel, actions: GraphActions) -> None:
     palette = {entry.title: entry for entry in actions.palette_entries()}
     assert palette.keys() & {"Last 5\xa0min", "Everything", "Commits"} == {"Last 5\xa0min", "Everything"}
+
     panel.set_heights(1, 100)
     panel.view.navigator.open_node("node2")
     panel.view.navigator.isolate("latency", "node2")
     palette["queue"].run()
     assert titles(panel) == ["queue"]
     assert panel.view.node == "node2"
+
     palette["append_entries p50"].run()
     assert titles(panel) == ["Latency p50"]
     assert graph(panel).isolated is None
     assert panel.shown.keys == ["latency", "metric:gauge:queue", "commit_rate"]
 
 
-def test_menu_of_more_graphs_names_the_time_of_past_values(panel: GraphsPanel) -> None:
+def test_more_graphs_menu_shows_time_of_values(panel: GraphsPanel) -> None:
     panel.range.select(START_S, START_S + 10)
     menu = graph_menu(drawn(panel), panel)
     assert [text.split("\t")[0] for text in entries(menu)] == ["(Values at 22:13:30)", "", "queue", "", "Lag", "Term"]
+
     user.choose_in(menu, "Lag")
     QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
     assert titles(panel) == ["Latency p99", "Lag"]
     assert panel.findChildren(QMenu) == []
 
 
-def test_scale_is_chosen_in_the_menu(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
+def test_menu_selects_scale(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
+
     for title, is_log in (("Logarithmic", True), ("Linear", False), ("Automatic", True)):
         user.choose_in(actions.menu(graph(panel)), title)
         assert graph(panel).axis.is_log is is_log
@@ -112,16 +137,19 @@ def test_scale_is_chosen_in_the_menu(panel: GraphsPanel, live: FakeCluster, acti
 
 
 @pytest.mark.slow
-def test_own_threshold_belongs_to_its_cluster(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
+def test_custom_threshold_is_per_cluster(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
+
     user.choose_in(actions.menu(graph(panel)), "Threshold")
     (dialog,) = panel.findChildren(ThresholdDialog)
     user.fill(dialog.value, "3,5\r")
     assert graph(panel).reading.is_high is True
     assert ("slow above 3.5\xa0ms" in labels(panel)) is True
+
     show(panel.view, FakeCluster(name="Other").monitor)
     assert not graph(panel).definition.is_own_threshold
+
     show(panel.view, live.monitor)
     user.choose_in(actions.menu(graph(panel)), "Threshold")
     user.click(panel.findChildren(ThresholdDialog)[-1].remove)

@@ -1,4 +1,4 @@
-"""The graphs: current values, lanes, and what the user can do with them."""
+"""Tests for the graphs panel: current values, lanes, user actions and drawing."""
 
 import dataclasses
 import errno
@@ -42,67 +42,77 @@ from tests.support.waiting import until
 from tests.tools import pictures
 from tests.tools.pictures import no_quorum
 
+
+def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
+    user.choose_in(actions.menu(row), text)
+
+
 # --- Values -----------------------------------------------------------------------------------------------------------
 
 
 def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     show(view, live.monitor)
+
     assert reading(panel) == ("4 ms", "slowest follower")
     assert reading(panel, "commit_rate") == ("1 /s", "")
     assert f"Latency p99 4{NBSP}ms, slowest follower" in drawn(panel).accessibleDescription()
 
 
-def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
+def test_stale_value_is_dimmed_and_shows_age(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     live.now_s += 42
     live.tick()
     show(view, live.monitor)
+
     assert reading(panel) == ("4 ms", "42 s ago")
     assert graph(panel).reading.is_old
 
 
-def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
+def test_values_are_stale_when_no_gateway_reports(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     live.wait(14)
     show(view, live.monitor)
+
     assert view.health.level is Health.UNKNOWN
     assert reading(panel) == ("4 ms", "14 s ago")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("peak_ms", "is_log"), [(60.0, False), (770.0, True)])
-def test_axis_includes_an_old_peak(
+def test_axis_includes_old_peak(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, peak_ms: float, is_log: bool
 ) -> None:
     run(live, 1, p99_ms=peak_ms)
     run(live, 60)
     show(view, live.monitor)
+
     assert graph(panel).axis.top >= peak_ms
     assert graph(panel).axis.is_log is is_log
 
 
 @pytest.mark.slow
-async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
+async def test_commit_rate_is_zero_without_leader(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     fake = await no_quorum(tmp_path)
     show(view, fake.monitor)
+
     assert reading(panel, "commit_rate") == ("0 /s", "no leader")
-    assert panel.drawn[0].style.bands[-1].text == "no leader", "only the panels count a duration that grows"
+    assert panel.drawn[0].style.bands[-1].text == "no leader", "an ongoing band shows no duration"
 
 
-def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, fake: FakeCluster) -> None:
+def test_only_first_empty_graph_explains_why(panel: GraphsPanel, view: ViewContext, fake: FakeCluster) -> None:
     fake.phase("node1", Phase.LIVE)
     show(view, fake.monitor)
+
     assert "Waiting for the first status" in graph(panel).placeholder
     assert graph(panel, "commit_rate").placeholder == "No data"
 
 
 @pytest.mark.slow
-def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
-    panel: GraphsPanel, view: ViewContext, live: FakeCluster
-) -> None:
+def test_turn_topic_off_and_on(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 20)
     show(view, live.monitor)
+
     view.subscribe([Topic.LATENCY], is_on=False)
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, live.monitor.topics)
@@ -111,12 +121,17 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert reading(panel) == ("Off", "")
     assert max(samples(panel))[0] <= START_S + 20
     assert "You turned off Latency at 22:13:40." in labels(panel)
-    picture = panel.grab().toImage()
-    at = place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
-    assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
+
+    # The unsubscribed period is shaded, and the commit graph has no gap.
+    image = panel.grab().toImage()
+    position = place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
+    assert {image.pixelColor(position + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
+
+    # The button in the graph's title resubscribes.
     button = panel.labels.title_of(graph(panel)).turn_on
     assert button.isVisible()
+
     user.click(button)
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, live.monitor.topics)
@@ -126,12 +141,13 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
 
 
 @pytest.mark.slow
-def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:
+def test_new_leader_line_ends_but_stays_in_legend(panel: GraphsPanel, view: ViewContext) -> None:
     cluster = FakeGoCluster()
     cluster.open()
     cluster.run(20)
     show(view, cluster.fake.monitor)
     assert graph(panel).current.keys() == {"node-1", "node-2"}
+
     cluster.leaders = ("node-1",)
     cluster.term = 43
     for _second in range(40):
@@ -140,32 +156,38 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
         assert cluster.fake.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
     assert legend(panel)[1][:2] == ["node-1", "leader"]
+
     panel.view.navigator.isolate("latency", "node-1")
     panel.redraw()
-    assert not list(graph(panel).gaps(())), "no data is missing while it leads"
+    assert not list(graph(panel).gaps(())), "time spent as leader is not a data gap"
 
 
-def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
-    panel: GraphsPanel, view: ViewContext
-) -> None:
+def test_lost_follower_latency_is_not_drawn(panel: GraphsPanel, view: ViewContext) -> None:
+    """The gateway keeps repeating the last latency of a follower that is down."""
     cluster = FakeGoCluster()
     cluster.open()
     cluster.run(20)
-    cluster.down, lost_s = frozenset({"node-1"}), cluster.fake.now_s
+
+    cluster.down = frozenset({"node-1"})
+    lost_s = cluster.fake.now_s
     cluster.run(40)
     show(view, cluster.fake.monitor)
+
     assert max(at_s for at_s, name, _value in samples(panel) if name == "node-1") < lost_s + 5
     assert graph(panel).current.keys() == {"node-2"}
 
 
-def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
+def test_values_follow_cursor(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 20)
     run(live, 20, p99_ms=8.0)
     show(view, live.monitor)
+
     drawn(panel).point((START_S + 10) * NS)
     assert reading(panel) == ("4 ms", "slowest follower")
+
     drawn(panel).point((START_S - 15) * NS)
     assert reading(panel) == ("", "no data")
+
     drawn(panel).point(None)
     assert reading(panel) == ("8 ms", "slowest follower")
 
@@ -178,31 +200,35 @@ async def test_lanes_and_graphs_show_earlier_sessions(
     panel: GraphsPanel, view: ViewContext, recorded: FakeCluster
 ) -> None:
     show(view, recorded.monitor)
-    # The first session ended a minute before this one began.
+    # The first session ended a minute before this one started.
     await until(lambda: min(samples(panel, "commit_rate"))[0] < START_S + 30)
+
     leaders = [lead.leader for lead in drawn(panel).lanes.leads if lead.leader is not None]
     assert leaders[0] == "node1"
     assert leaders[-1] == "node2"
     assert drawn(panel).lanes.leads[0].since_ns < (START_S + 30) * NS
+
     panel.close_files()
 
 
 @pytest.mark.slow
-async def test_click_on_a_lane_selects_the_event_that_began_it(
-    panel: GraphsPanel, view: ViewContext, recorded: FakeCluster
-) -> None:
+async def test_lane_click_selects_starting_event(panel: GraphsPanel, view: ViewContext, recorded: FakeCluster) -> None:
     show(view, recorded.monitor)
+
     user.click(panel, place(panel, recorded.now_s - 3, y=10))
+
     assert view.nav_state.row is not None
     assert view.nav_state.row.at_ns == drawn(panel).lanes.leads[-1].since_ns
     assert tip(panel, place(panel, recorded.now_s - 3, y=10)).startswith("Leader: node2")
+
     panel.close_files()
 
 
 @pytest.mark.slow
-def test_open_follower_keeps_the_graphs_and_has_only_its_lines(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_opening_follower_filters_lines(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 20)
     show(panel.view, live.monitor)
+
     for node, lines in ("node2", {"node2"}), ("node1", {"node2", "node3"}), ("unknown", {"node2", "node3"}):
         panel.view.navigator.open_node(node)
         assert [graph.definition.key for graph in drawn(panel).graphs] == ["latency", "commit_rate"]
@@ -212,7 +238,7 @@ def test_open_follower_keeps_the_graphs_and_has_only_its_lines(panel: GraphsPane
 # --- Actions ----------------------------------------------------------------------------------------------------------
 
 
-def test_selected_graphs_are_remembered(
+def test_graph_selection_is_persisted(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions, settings: QSettings, qtbot: QtBot
 ) -> None:
     show(view, live.monitor)
@@ -220,54 +246,63 @@ def test_selected_graphs_are_remembered(
     panel.shown.toggle("latency")
     menu = actions.menu(graph(panel, "lag"))
     user.choose_in(menu, "Move up")
-    other = GraphsPanel(view, settings, Tasks())
-    qtbot.addWidget(other)
-    assert [graph.definition.key for graph in other.graphs] == ["lag", "commit_rate"]
+
+    new_panel = GraphsPanel(view, settings, Tasks())
+    qtbot.addWidget(new_panel)
+    assert [graph.definition.key for graph in new_panel.graphs] == ["lag", "commit_rate"]
+
+    # The last remaining graph cannot be removed.
     panel.shown.toggle("lag")
     panel.shown.toggle("commit_rate")
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["commit_rate"]
 
 
-def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
+def test_invalid_stored_selection_is_ignored(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
     settings.setValue("graphs", '{"shown": {"latency": true}}')
-    made = GraphsPanel(view, settings, Tasks())
-    qtbot.addWidget(made)
-    assert [graph.definition.key for graph in made.graphs] == ["latency", "commit_rate"]
+
+    new_panel = GraphsPanel(view, settings, Tasks())
+    qtbot.addWidget(new_panel)
+
+    assert [graph.definition.key for graph in new_panel.graphs] == ["latency", "commit_rate"]
 
 
 @pytest.mark.slow
-def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
+def test_custom_metric_has_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     for second in range(4):
         go_on(live, 5)
         metrics = {"queue": {"type": "gauge", "value": 50}, "requests": {"type": "counter", "value": second * 100}}
         live.frame("node1", "custom_metrics", {"metrics": metrics})
     show(view, live.monitor)
+
     for key in ("metric:gauge:queue", "metric:counter:requests"):
         drawn(panel).shown.toggle(key)
     panel.shown.toggle("latency")
     panel.shown.toggle("commit_rate")
     assert reading(panel, "metric:gauge:queue") == ("50", "")
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
+
     show(view, FakeCluster().monitor)
     assert "metric:gauge:queue" not in drawn(panel).selection.titles
 
 
-def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
+def test_csv_escapes_formulas_and_keeps_unicode(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
 ) -> None:
     run(live, 3)
     show(view, live.monitor)
-    shown = graph(panel)
-    shown.definition = dataclasses.replace(shown.definition, title="\N{MINUS SIGN}1+ü")
-    menu = actions.menu(shown)
+    latency = graph(panel)
+    latency.definition = dataclasses.replace(latency.definition, title="\N{MINUS SIGN}1+ü")
+    menu = actions.menu(latency)
+
     with mock.patch.object(actions, "_ask_path") as save:
         user.choose_in(menu, "Save as CSV…")
+
     assert save.call_args.args[1]().decode().startswith("\ufeffTime,'-1+ü node2 (ms),")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("label", ["Save as CSV…", "Save as picture…"])
-async def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
+async def test_failed_save_keeps_existing_file(
     panel: GraphsPanel,
     view: ViewContext,
     live: FakeCluster,
@@ -279,46 +314,54 @@ async def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     show(view, live.monitor)
     path = tmp_path / "earlier.out"
     path.write_text("precious")
+
     choose(actions, graph(panel), label)
     (dialog,) = panel.findChildren(QFileDialog)
     with mock.patch("os.fsync", side_effect=OSError(errno.ENOSPC, "No space left on device")):
         dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
         user.pick_file(dialog, path)
         await until(lambda: bool(panel.findChildren(QMessageBox)))
+
     (box,) = panel.findChildren(QMessageBox)
     assert "the disk is full" in box.text()
     assert path.read_text() == "precious"
+
     box.close()
 
 
 @pytest.mark.slow
-async def test_table_says_if_it_lacks_samples(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
+async def test_copied_data_mentions_downsampling(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 3)
     show(panel.view, live.monitor)
-    shown = graph(panel)
-    shown.update(shown.data._replace(periods=[period._replace(is_reduced=True) for period in shown.data.periods]))
-    actions.copy_data(shown)
+    latency = graph(panel)
+    latency.update(latency.data._replace(periods=[period._replace(is_reduced=True) for period in latency.data.periods]))
+
+    actions.copy_data(latency)
     await panel.tasks.wait()
+
     assert "only extremes" in QGuiApplication.clipboard().text().splitlines()[0]
 
 
 @pytest.mark.slow
-async def test_graph_is_copied_as_data_and_as_picture(
+async def test_copy_as_data_and_image(
     panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions
 ) -> None:
     run(live, 10)
     show(view, live.monitor)
+
     actions.copy_data(graph(panel))
     await panel.tasks.wait()
     lines = QGuiApplication.clipboard().text().splitlines()
     assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)\tTime without offset"
     assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0\t2023-11-14 22:13:30.000"
+
     actions.copy_picture(graph(panel))
-    picture = QGuiApplication.clipboard().image()
+    image = QGuiApplication.clipboard().image()
     area = panel.drawn[0].area.toRect()
-    assert picture.width() >= panel.width()
+    assert image.width() >= panel.width()
+
     for x in (0, area.right() - 40, area.right() + 10):  # reading, lines, names
-        assert any(picture.pixelColor(x + at, y).lightness() > 110 for at in range(20) for y in range(area.height()))
+        assert any(image.pixelColor(x + dx, y).lightness() > 110 for dx in range(20) for y in range(area.height()))
 
 
 # --- Drawing ----------------------------------------------------------------------------------------------------------
@@ -333,98 +376,110 @@ async def test_all_states_can_be_drawn(
     show(view, recorded.monitor)
     panel.range.follow(0)
     drawn(panel).point((START_S + 20) * NS)
+
     for width in (1_000, 1_500, 2_600):
         panel.resize(width, panel.height())
         assert not panel.grab().isNull()
+
     panel.close_files()
 
 
 @pytest.mark.slow
-def test_pyqtgraph_is_not_imported_with_the_panel() -> None:
+def test_pyqtgraph_is_imported_lazily() -> None:
     code = "import sys, helios_desktop.qt.graphs.panel; sys.exit('pyqtgraph' in sys.modules)"
+
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
-def test_time_that_is_being_loaded_does_not_look_like_time_without_data(live: FakeCluster) -> None:
+def test_loading_range_is_not_shown_as_gap(live: FakeCluster) -> None:
     loader = SampleLoader(Tasks(), lambda: None)
     now_ns = live.now_ns
     loader.first_ns = now_ns - 3_600 * NS
-    replayed = GraphPeriod(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore())
-    loader.periods = (replayed,)
-    loader.is_loading = True
+    old_period = GraphPeriod(loader.first_ns, loader.first_ns + NS, ClusterState(), SeriesStore())
+    loader.periods = (old_period,)
     scale = TimeScale(now_ns - 300 * NS, now_ns, 1_000)
-    assert replayed not in loader.request(view_of(live), live.monitor, scale)
+
+    loader.is_loading = True
+    assert old_period not in loader.request(view_of(live), live.monitor, scale)
+
     loader.is_loading = False
-    assert replayed in loader.request(view_of(live), live.monitor, scale)
+    assert old_period in loader.request(view_of(live), live.monitor, scale)
 
 
 @pytest.mark.slow
-async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the_file(
-    view: ViewContext, recorded: FakeCluster
-) -> None:
+async def test_replay_includes_newly_recorded_samples(view: ViewContext, recorded: FakeCluster) -> None:
+    """A replay includes samples that were written after the live graphs last read the journal."""
     path = await written(recorded)
-    begun_ns = recorded.now_ns
-    scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
+    start_ns = recorded.now_ns
+    scale = TimeScale(start_ns - 300 * NS, start_ns + 60 * NS, 1_000)
     show(view, recorded.monitor)
     loader = SampleLoader(Tasks(), lambda: None)
     loader.open(path)
     await until(lambda: loader.first_ns is not None)
     loader.request(view, recorded.monitor, scale)
     await until(lambda: bool(loader.periods) and not loader.is_loading)
+
     go_on(recorded, 50, leader="node2", term=5)
     await written(recorded)
     replay = await open_replay(path, recorded.monitor.config)
-    show(view, None)  # or its own journal would lead back to the live cluster
+    show(view, None)  # otherwise the view would switch back to the live cluster
     show(view, replay)
-    await until(lambda: loader.request(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
+
+    await until(lambda: loader.request(view, replay, scale)[-1].until_ns > start_ns + 45 * NS)
     loader.close()
 
 
 @pytest.mark.slow
-async def test_live_graphs_have_all_samples_of_yesterday(
-    panel: GraphsPanel, actions: GraphActions, tmp_path: Path
-) -> None:
+async def test_live_graphs_load_all_of_yesterday(panel: GraphsPanel, actions: GraphActions, tmp_path: Path) -> None:
     yesterday = await begin(tmp_path / "journal")
     yesterday.go_live()
     for seconds, p99_ms in (20, 4.0), (1, 900.0), (20, 4.0):
         run(yesterday, seconds, p99_ms)
     await yesterday.monitor.close_recording()
+
     today = await begin(tmp_path / "journal", START_S + 86_400)
     today.go_live()
     run(today, 10)
     await written(today)
+
     show(panel.view, today.monitor)
     placeholders: set[str] = set()
     panel.updated.connect(lambda: placeholders.add(panel.graphs[0].placeholder))
     await until(lambda: panel.known_s[0] < START_S + 60)
-    for until_s, count_of_samples in (START_S + 60, 41), (today.now_s, 51):
+
+    for until_s, sample_count in (START_S + 60, 41), (today.now_s, 51):
         panel.range.select(START_S, until_s)
         with mock.patch("helios_desktop.qt.graphs.actions.copy_to_clipboard") as copy:
             actions.copy_data(graph(panel))  # while the range is loading
             await until(lambda: bool(copy.called))
-        assert len(copy.call_args.args[0].splitlines()) == 1 + count_of_samples
+        assert len(copy.call_args.args[0].splitlines()) == 1 + sample_count
+
         await until(lambda: not drawn(panel).is_loading)
         values = graph(panel).lines[0].visible.values
-        assert len(values) == count_of_samples
+        assert len(values) == sample_count
         assert values.max() == 900
+
         panel.point((START_S + 21) * NS)
         assert max(graph(panel).current.values()) == 900
+
     assert placeholders == {"Loading…", ""}
+
     panel.close_files()
     await today.monitor.close_recording()
 
 
-async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_first(
-    view: ViewContext, tmp_path: Path
-) -> None:
+async def test_initially_empty_journal_is_read_again(view: ViewContext, tmp_path: Path) -> None:
     fake = await begin(tmp_path / "new.journal")
     show(view, fake.monitor)
     loader = SampleLoader(Tasks(), lambda: None)
     loader.open(fake.monitor.recording_path)
     scale = TimeScale(fake.now_ns - 60 * NS, fake.now_ns + 60 * NS, 1_000)
+
     loader.request(view, fake.monitor, scale)
     await until(lambda: not loader._reading_start.is_running)
+
     assert loader.first_ns is None
+
     fake.go_live()
     run(fake, 20)
     await written(fake)
@@ -434,15 +489,15 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
         return loader.first_ns is not None
 
     await until(is_known)
+
     loader.close()
     await fake.monitor.close_recording()
 
 
 @pytest.mark.slow
-async def test_etcd_shows_its_disks_in_place_of_the_latency(
-    panel: GraphsPanel, view: ViewContext, tmp_path: Path
-) -> None:
+async def test_etcd_shows_disk_instead_of_latency(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     show(view, (await pictures.slow_disk(tmp_path)).monitor)
+
     assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
     assert "latency" not in drawn(panel).selection.titles
     assert not any(
@@ -452,15 +507,17 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
 
 
 @pytest.mark.slow
-async def test_zoomed_graphs_have_their_extremes(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
+async def test_zoomed_graphs_show_extremes(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     fake = await pictures.slow_disk(tmp_path)
     show(view, fake.monitor)
     incident = next(incident for incident in view.state.open_incidents if incident.cause == "slow_disk")
     drawn(panel).shown.choose(["wal_fsync", "late_heartbeats", "commit_rate"])
+
     panel.zoom_to(*panel.visible_ns())
-    assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two have room"
+    assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two fit"
+
     disk, commits = drawn(panel).graphs
-    assert disk.definition.value_text(600).startswith("≈"), "also a live value"
+    assert disk.definition.value_text(600).startswith("≈"), "live values are approximate too"
     assert disk.reading.extreme == "peak"
     assert disk.reading.line == incident.node
     assert disk.reading.is_high is True
@@ -471,121 +528,136 @@ async def test_zoomed_graphs_have_their_extremes(panel: GraphsPanel, view: ViewC
     assert commits.reading.extreme == "lowest"
     assert {"log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
     assert not panel.grab().isNull()
+
     panel.view.navigator.select_range(None)
     drawn(panel)
-    assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
+    assert disk.reading.is_high is True
+    assert disk.reading.extreme == "", "an ongoing incident shows current values"
 
 
-def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
-    user.choose_in(actions.menu(row), text)
-
-
-def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
+def test_dragging_axis_pans(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
-    before = drawn(panel).scale
-    drag(panel, before.at(200) / NS, before.at(300) / NS, y=round(panel.axis_area.center().y()))
-    assert drawn(panel).scale.x_of(before.since_ns) == pytest.approx(100, abs=1)
+    old_scale = drawn(panel).scale
+
+    drag(panel, old_scale.at(200) / NS, old_scale.at(300) / NS, y=round(panel.axis_area.center().y()))
+
+    assert drawn(panel).scale.x_of(old_scale.since_ns) == pytest.approx(100, abs=1)
 
 
-def test_menu_enlarges_a_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions) -> None:
+def test_menu_enlarges_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 10)
     show(view, live.monitor)
+
     choose(actions, graph(panel), "Enlarge (Esc to go back)")
-    assert [legend.area.height() for legend in drawn(panel).drawn] == [234]
+
+    assert [layout.area.height() for layout in drawn(panel).drawn] == [234]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
-async def test_graph_is_saved(panel: GraphsPanel, live: FakeCluster, tmp_path: Path, kind: str, start: bytes) -> None:
+async def test_save_graph(panel: GraphsPanel, live: FakeCluster, tmp_path: Path, kind: str, start: bytes) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
+
     choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
     (dialog,) = panel.findChildren(QFileDialog)
     user.pick_file(dialog, tmp_path / "saved.out")
     await until((tmp_path / "saved.out").exists)
+
     assert (tmp_path / "saved.out").read_bytes().startswith(start)
 
 
-def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
+def test_histogram_is_titled_as_count(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     for number in range(4):
         go_on(live, 5)
         live.frame("node1", "custom_metrics", {"metrics": {"duration": {"type": "histogram", "value": number}}})
     show(view, live.monitor)
+
     assert graph(panel, "metric:counter:duration").definition.title == "Count of duration"
 
 
-def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_histogram_with_observations_shows_mean(panel: GraphsPanel, live: FakeCluster) -> None:
     for number in range(1, 4):
         go_on(live, 5)
         metric = {"type": "histogram", "value": number * 200, "observations": [9.0] * 900 + [0.01, 0.03] * 50}
         live.frame("node1", "custom_metrics", {"put_seconds": metric})
     show(panel.view, live.monitor)
     (key,) = (key for key in drawn(panel).selection.titles if "put_seconds" in key)
+
     panel.shown.choose([key])
     assert reading(panel, key) == ("20 ms", "")
-    assert graph_overview(graph(panel, key).definition, panel.data, live.monitor.series.keys())[:2] == (
-        f"20{NBSP}ms",
-        "mean",
-    )
+
+    overview = graph_overview(graph(panel, key).definition, panel.data, live.monitor.series.keys())
+    assert overview.value == f"20{NBSP}ms"
+    assert overview.note == "mean"
 
 
-def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_list_heading_shows_time_of_past_range(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 30)
     show(panel.view, live.monitor)
+
     panel.range.select(START_S, START_S + 10)
+
     assert listed_graphs(drawn(panel))[0].title == "More graphs  ·  Values at 22:13:30"
 
 
-def test_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_plots_share_time_range_at_any_width(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
     panel.range.select(START_S - 100, START_S)
-    for width, enlarged in ((1_000, None), (2_600, "latency"), (2_600, None), (701, None)):
+
+    for width, enlarged_key in ((1_000, None), (2_600, "latency"), (2_600, None), (701, None)):
         panel.resize(width, panel.height())
-        panel.enlarge(enlarged)
+        panel.enlarge(enlarged_key)
         for plot in stack(panel).plots[: len(panel.graphs)]:
             assert plot.box.viewRange()[0] == pytest.approx([START_S - 100, START_S], abs=0.001)
 
 
-def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> None:
+def test_one_paint_draws_whole_frame(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> None:
     run(live, 20)
     show(panel.view, live.monitor)
     qtbot.waitUntil(lambda: panel.stack is not None)
     scene: Any = stack(panel).scene()
-    for p99_ms in (4, 900):  # the second frame has another axis, and a new label
+
+    for p99_ms in (4, 900):  # the second frame has a different axis and a new label
         run(live, 2, p99_ms)
         panel.redraw()
         with mock.patch.object(scene, "prepareForPaint", wraps=scene.prepareForPaint) as paint:
             for _turn in range(6):
                 QApplication.processEvents()
     assert paint.call_count == 1
-    shown = panel.screen().grabWindow(panel.winId()).toImage()
-    assert shown == panel.grab().toImage().convertToFormat(shown.format())
+
+    screenshot = panel.screen().grabWindow(panel.winId()).toImage()
+    assert screenshot == panel.grab().toImage().convertToFormat(screenshot.format())
 
 
-def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
+def test_exported_image_ignores_cursor(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     run(live, 10)
     run(live, 10, p99_ms=8.0)
     show(panel.view, live.monitor)
     expected = actions._picture(graph(panel))
+
     panel.point((START_S + 5) * NS)
+
     assert actions._picture(graph(panel)) == expected
 
 
-def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: GraphsPanel, live: FakeCluster) -> None:
+def test_line_isolation_is_cleared(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 10)
     show(panel.view, live.monitor)
+
+    # Removing the graph clears the isolation.
     panel.view.navigator.isolate("latency", "node2")
     for key in ("lag", "latency"):
         drawn(panel).shown.choose([key])
     assert len(graph(panel).lines) == 2
+
+    # So does opening an incident.
     panel.view.navigator.isolate("latency", "node2")
     panel.view.navigator.open_incident(incident_of(subject="node3", cause="stopped", since_ns=live.now_ns))
     assert len(graph(panel).lines) == 2
 
 
-async def test_gauge_has_each_value_once_at_the_time_of_its_message(
-    panel: GraphsPanel, live: FakeCluster, actions: GraphActions
-) -> None:
+async def test_gauge_exports_one_row_per_message(panel: GraphsPanel, live: FakeCluster, actions: GraphActions) -> None:
     live.frame("node1", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 4})
     for value, pause_s in ((80, 30), (90, 1), (100, 0)):
         live.now_s += 0.25
@@ -593,11 +665,13 @@ async def test_gauge_has_each_value_once_at_the_time_of_its_message(
         go_on(live, pause_s)
     show(panel.view, live.monitor)
     drawn(panel).shown.choose(["metric:gauge:queue"])
+
     actions.copy_data(graph(panel, "metric:gauge:queue"))
     await panel.tasks.wait()
+
     assert [line.split("\t")[1:] for line in QGuiApplication.clipboard().text().splitlines()[1:]] == [
         ["80.0", "2023-11-14 22:13:20.250"],
         ["90.0", "2023-11-14 22:13:50.500"],
         ["100.0", "2023-11-14 22:13:51.750"],
     ]
-    assert panel.graphs[0].lines[0].points.joins[:-1].all(), "the line holds the value meanwhile"
+    assert panel.graphs[0].lines[0].points.joins[:-1].all(), "the line holds the value between messages"

@@ -1,4 +1,4 @@
-"""No peak, lone sample or gap disappears from a plot."""
+"""Tests for plot rendering, especially that peaks, isolated samples and gaps stay visible."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -44,28 +44,28 @@ def _delete_stacks() -> Iterator[None]:
         _STACKS.pop().deleteLater()
 
 
-def picture_of(plot: Plot) -> QImage:
+def grab_image(plot: Plot) -> QImage:
     return next(stack for stack in _STACKS if plot in stack.plots).grab().toImage()
 
 
-def plot_of(
+def make_plot(
     values: Array,
     span_s: float = 1_000,
     *,
     breaks: Sequence[int] = (),
     outages: Sequence[tuple[int, int]] = (),
-    is_proved: bool = True,
+    is_confirmed: bool = True,
     markers: Sequence[Marker] = (),
     off: tuple[Gap, ...] = (),
     selected_above: float | None = None,
 ) -> Plot:
-    """Draw evenly spaced values into 1 000 by 100 pixels. A new line begins at each index in `breaks`.
+    """Plot evenly spaced values in an area of 1,000 by 100 pixels. A new segment starts at each index in `breaks`.
 
-    With `selected_above`, the whole range is selected, and higher values are a problem.
+    If `selected_above` is given, it becomes the graph's threshold and the whole range is selected.
     """
     times_s = START_S + np.linspace(0, span_s, len(values))
     series = {SeriesKey("commit_rate", "", "value"): Samples(times_s, values, times_s[list(breaks)])}
-    graph = GraphRow(next(known for known in standard_graphs() if known.key == COMMIT_RATE))
+    graph = GraphRow(next(definition for definition in standard_graphs() if definition.key == COMMIT_RATE))
     scale = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000)
     state = ClusterState(off_spans=off)
     graph.update(VisibleData([GraphPeriod(*scale[:2], state, series)], scale, scale.until_ns, state))
@@ -77,9 +77,9 @@ def plot_of(
         since_ns = scale.at(x)
         until_ns = scale.at(x + px)
         outage = Outage(
-            TimeBounds(since_ns, since_ns), until_ns if is_proved else since_ns, until_ns, is_leaderless=True
+            TimeBounds(since_ns, since_ns), until_ns if is_confirmed else since_ns, until_ns, is_leaderless=True
         )
-        bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_proved else None))
+        bands.append(Band(since_ns, until_ns, outage, (since_ns, until_ns) if is_confirmed else None))
     style = GraphStyle(DARK, dimensions_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, markers)
     stack = GraphStack(None)
     stack.setBackgroundBrush(DARK.background)
@@ -90,32 +90,34 @@ def plot_of(
 
 
 def line_at(plot: Plot, x: int) -> list[int]:
-    """Return the heights at which the line is near `x`, from 0 at the top to 100."""
-    picture = picture_of(plot)
-    return [y - 8 for y in range(116) for near in range(98, 103) if picture.pixelColor(x + near, y).lightness() > 110]
+    """Return the line's y coordinates near `x`, from 0 (top) to 100 (bottom)."""
+    image = grab_image(plot)
+    return [y - 8 for y in range(116) for offset in range(98, 103) if image.pixelColor(x + offset, y).lightness() > 110]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("span_s", [1, 600, 30 * 86_400])
 @pytest.mark.parametrize(("usual", "peak"), [(1, 8), (1, 900), (1e11, 8e11), (1e-9, 8e-9), (1e199, 8e199)])
-def test_peak_gap_and_lone_sample_are_visible_at_any_zoom_and_scale(span_s: int, usual: float, peak: float) -> None:
+def test_peak_gap_and_lone_sample_stay_visible(span_s: int, usual: float, peak: float) -> None:
     values = np.full(20_001, float(usual))
     values[10_000] = peak
-    assert min(line_at(plot_of(values, span_s), 500)) < 30
-    lone = plot_of(values[::2_000], span_s, breaks=(5, 6))
-    assert max(line_at(lone, 500)) < 30
-    assert line_at(lone, 350)
-    assert not line_at(lone, 450)
+    assert min(line_at(make_plot(values, span_s), 500)) < 30
+
+    sparse_plot = make_plot(values[::2_000], span_s, breaks=(5, 6))
+    assert max(line_at(sparse_plot, 500)) < 30
+    assert line_at(sparse_plot, 350)
+    assert not line_at(sparse_plot, 450)
 
 
-def test_time_without_data_is_hatched() -> None:
-    picture = picture_of(plot_of(np.ones(3), breaks=(1,)))
-    assert 5 < sum(picture.pixelColor(x, 90) != DARK.background for x in range(300, 400)) < 50
+def test_data_gap_is_hatched() -> None:
+    image = grab_image(make_plot(np.ones(3), breaks=(1,)))
+
+    assert 5 < sum(image.pixelColor(x, 90) != DARK.background for x in range(300, 400)) < 50
 
 
 @pytest.mark.parametrize("highest", [3.0, 900.0], ids=["linear", "log"])
-def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> None:
-    plot = plot_of(np.ones(11), 10)
+def test_min_max_band_handles_zero_and_gaps(highest: float) -> None:
+    plot = make_plot(np.ones(11), 10)
     times_s = START_S + np.arange(11.0)
     values = {"min": np.array([1.0, 1, 0, *[1] * 8]), "avg": np.full(11, 1.1), "max": np.full(11, highest)}
     series = {
@@ -125,20 +127,24 @@ def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> N
     graph = GraphRow(range_graphs(series)[0])
     data = plot._placed.graph.data
     graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
+
     plot.draw(GraphLayout(graph, plot._placed.area, plot._placed.style))
-    picture = picture_of(plot)
-    assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
-    assert picture.pixelColor(150, 48).lightness() < DARK.mark.lightness()
+
+    image = grab_image(plot)
+    assert [second for second in range(10) if image.pixelColor(150 + 100 * second, 48) == DARK.background] == [4, 5, 7]
+    assert image.pixelColor(150, 48).lightness() < DARK.mark.lightness()
 
 
-def test_zero_is_drawn_on_a_log_scale() -> None:
-    plot = plot_of(np.array([900.0, 1, 1, 1, 0, 0, 0, 1, 1, 1, 1]), 10)
+def test_zero_is_drawn_on_log_scale() -> None:
+    plot = make_plot(np.array([900.0, 1, 1, 1, 0, 0, 0, 1, 1, 1, 1]), 10)
+
     assert plot.left.logMode
     assert min(line_at(plot, 500)) > 95
 
 
-def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
-    plot = plot_of(np.arange(100_000.0))
+def test_curves_avoid_slow_pyqtgraph_settings() -> None:
+    plot = make_plot(np.arange(100_000.0))
+
     (curve,) = (item for item in plot.box.allChildren() if isinstance(item, pg.PlotCurveItem))
     assert curve.opts["pen"].widthF() == 1
     assert curve.opts["pen"].isCosmetic() is True
@@ -148,57 +154,68 @@ def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_proved", [False, True])
-def test_outage_is_red_if_it_is_proved_and_never_hatched(is_proved: bool) -> None:
-    picture = picture_of(plot_of(np.ones(1_000), outages=[(500, 40)], is_proved=is_proved))
-    colours = [picture.pixelColor(x, y) for x in range(300, 900) for y in range(116)]
-    assert any(colour.red() > colour.blue() + 30 for colour in colours) is is_proved
-    assert len({picture.pixelColor(x, 70).name() for x in range(605, 635)}) == 1
+@pytest.mark.parametrize("is_confirmed", [False, True])
+def test_outage_is_solid_and_red_if_confirmed(is_confirmed: bool) -> None:
+    image = grab_image(make_plot(np.ones(1_000), outages=[(500, 40)], is_confirmed=is_confirmed))
+
+    colours = [image.pixelColor(x, y) for x in range(300, 900) for y in range(116)]
+    assert any(colour.red() > colour.blue() + 30 for colour in colours) is is_confirmed
+    assert len({image.pixelColor(x, 70).name() for x in range(605, 635)}) == 1
 
 
-def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
-    plot = plot_of(np.array([1, 1, 1, 1, 1_000.0]), 4)
+def test_threshold_position_on_log_scale() -> None:
+    plot = make_plot(np.array([1, 1, 1, 1, 1_000.0]), 4)
     graph = plot._placed.graph
     graph.definition = replace(graph.definition, threshold=10**1.5)
+
     plot.draw(plot._placed)
     assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
+
+    # The curve changes colour where it crosses the threshold.
     x, y = plot._items["curve"][-1].getData()
     assert [*(x - START_S), *y] == pytest.approx([3.5, 4, 1.5, 3])
 
 
-def test_line_is_two_pixels_of_the_device_wide_at_double_scale(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_line_is_two_device_pixels_on_hidpi(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(GraphStack, "devicePixelRatioF", lambda _plot: 2.0)
-    plot = plot_of(np.ones(99))
+    plot = make_plot(np.ones(99))
+
     shifts = [curve.y() / plot.box.viewPixelSize()[1] for curve in plot._items["curve"]]
     assert shifts == pytest.approx([0, 0, 0.5], abs=0.01)
 
 
-def test_grid_markers_and_shaded_times_are_at_their_pixels() -> None:
+def test_grid_marker_and_shading_positions() -> None:
     marker = Marker((START_S + 220) * NS, "")
-    off = Gap("", "topic_off", (START_S + 800) * NS, topic=Topic.STATUS)
-    plot = plot_of(np.linspace(-4, 4, 1_000), outages=[(200, 40), (500, 1)], markers=[marker], off=(off,))
-    picture = picture_of(plot)
-    pixels = row(picture, 20)[100:]
+    status_gap = Gap("", "topic_off", (START_S + 800) * NS, topic=Topic.STATUS)
+    plot = make_plot(np.linspace(-4, 4, 1_000), outages=[(200, 40), (500, 1)], markers=[marker], off=(status_gap,))
+    image = grab_image(plot)
+
+    pixels = row(image, 20)[100:]
     assert filled(pixels, DARK.mark) == [220, 221]
     assert filled(pixels, DARK.no_leader_certain, 1) == pytest.approx([200, 240, 500, 503], abs=1)
     assert filled(pixels, DARK.surface, 60) == pytest.approx([800, 1_000], abs=1)
-    assert marked(column(picture, 310)[:116]) == pytest.approx([6, 110], abs=1)
-    grid = filled(column(picture, 200), DARK.hairline)
+    assert marked(column(image, 310)[:116]) == pytest.approx([6, 110], abs=1)
+
+    grid = filled(column(image, 200), DARK.hairline)
     assert [grid[0], grid[-1]] == pytest.approx([6, 110], abs=1)
+
     stack = _STACKS[-1]
     assert stack.box.geometry().getCoords() == (100, 0, 1_100, 116)
+
     for axis in (plot.left, stack.axis):
         assert axis.textPen().color() == DARK.text_tertiary
 
 
 @pytest.mark.parametrize(("threshold", "has_dot"), [(6.99, True), (7.01, False)])
-def test_selected_peak_has_a_dot_only_if_it_is_high(threshold: float, has_dot: bool) -> None:
-    plot = plot_of(np.array([5.0, 5, 7, 5, 5]), 4, selected_above=threshold)
-    assert (column(picture_of(plot), 600).count(DARK.warning) >= 4) is has_dot
+def test_selected_peak_has_dot_above_threshold(threshold: float, has_dot: bool) -> None:
+    plot = make_plot(np.array([5.0, 5, 7, 5, 5]), 4, selected_above=threshold)
+
+    assert (column(grab_image(plot), 600).count(DARK.warning) >= 4) is has_dot
 
 
-def test_empty_plot_says_so_near_its_top() -> None:
-    plot = plot_of(np.empty(0))
+def test_empty_plot_shows_placeholder() -> None:
+    plot = make_plot(np.empty(0))
+
     (label,) = (item for item in plot.box.allChildren() if isinstance(item, pg.TextItem))
     assert label.textItem.toPlainText() == "No data"
     assert label.textItem.defaultTextColor() == DARK.text_secondary

@@ -1,4 +1,4 @@
-"""The flags on the time axis."""
+"""Tests for the "now" and selected-time labels on the time axis."""
 
 import pytest
 from PySide6.QtCore import QRectF
@@ -13,17 +13,34 @@ pytestmark = pytest.mark.usefixtures("qapp")
 AREA = QRectF(0, 24, WIDTH, 30)
 
 
-def test_selected_time_has_its_own_flag_while_it_is_in_view(live: FakeCluster) -> None:
+@pytest.fixture
+def scale(live: FakeCluster) -> TimeScale:
+    return TimeScale(live.now_ns - WIDTH * NS, live.now_ns, WIDTH)
+
+
+def test_selected_time_has_label(live: FakeCluster, scale: TimeScale) -> None:
     view = view_of(live)
-    scale = TimeScale(live.now_ns - WIDTH * NS, live.now_ns, WIDTH)
     view.navigator.select_time(scale.at(400))
-    now, selected = time_flags(view, scale, AREA, 11, scale.at(400), is_following=True)
-    assert now.text == "now"
-    assert selected.text == "22:03:20"
-    assert selected.fill == DARK.accent_fill
-    assert [now.place.right(), selected.place.center().x()] == pytest.approx([WIDTH, 400])
-    assert AREA.contains(selected.place)
+
+    now_label, selection_label = time_flags(view, scale, AREA, 11, scale.at(400), is_following=True)
+
+    assert now_label.text == "now"
+    assert selection_label.text == "22:03:20"
+    assert selection_label.fill == DARK.accent_fill
+    assert [now_label.place.right(), selection_label.place.center().x()] == pytest.approx([WIDTH, 400])
+    assert AREA.contains(selection_label.place)
+
+
+def test_no_label_outside_visible_range(live: FakeCluster, scale: TimeScale) -> None:
+    view = view_of(live)
     view.navigator.select_time(scale.since_ns - NS)
+
     assert not time_flags(view, scale, AREA, 11, None, is_following=False)
-    days = scale._replace(since_ns=live.now_ns - 2 * 86_400 * NS)
-    assert "14" in time_flags(view, days, AREA, 11, None, is_following=False)[0].text
+
+
+def test_label_includes_date_in_long_range(live: FakeCluster, scale: TimeScale) -> None:
+    view = view_of(live)
+    view.navigator.select_time(scale.since_ns - NS)
+    two_day_scale = scale._replace(since_ns=live.now_ns - 2 * 86_400 * NS)
+
+    assert "14" in time_flags(view, two_day_scale, AREA, 11, None, is_following=False)[0].text
