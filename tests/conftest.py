@@ -1,4 +1,4 @@
-"""What every test shares: no display is needed, and random tests repeat unless fuzzing was asked for."""
+"""Global test setup: headless Qt, an isolated environment, leak checks, and deterministic Hypothesis unless fuzzing."""
 
 import asyncio
 import gc
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 register_plugins()
 pytest.register_assert_rewrite("tests.core.cluster.health.outages", "tests.qt.scenes")
 pytest_plugins = ["pytester", "tests.starvation", "tests.tiers"]
-# Rewriting the assertions takes two thirds of the collection, unless the result may be saved.
+# Without cached bytecode, assertion rewriting takes two thirds of the collection time.
 sys.dont_write_bytecode = False
 
-# With a folder on the PATH that the user cannot read, a missing program fails with “Permission denied”.
+# Drop inaccessible PATH entries, which make a missing program fail with “Permission denied”.
 os.environ["PATH"] = os.pathsep.join(folder for folder in os.get_exec_path() if os.access(folder, os.X_OK))
 for _name in list(os.environ):
     if _name.upper() in {
@@ -42,14 +42,14 @@ for _name in list(os.environ):
     }:
         del os.environ[_name]
 
-# The window shows local time, and the expected texts have UTC.
+# The GUI shows local time, and the expected output uses UTC.
 os.environ["TZ"] = "UTC"
 if hasattr(time, "tzset"):
     time.tzset()
 
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
-    # By default, the screen of this platform has 800 × 800 pixels, which is too small for the window.
-    # Qt would split the value at the colon of a drive.
+    # The default offscreen display (800 × 800) is too small for the main window.
+    # Strip the Windows drive letter, because Qt splits the value on colons.
     _drive, _screen = os.path.splitdrive(Path(__file__).with_name("screen.json"))
     os.environ["QT_QPA_PLATFORM"] = f"offscreen:configfile={_screen}"
 
@@ -60,7 +60,7 @@ settings.load_profile("fuzz" if IS_FUZZING else "suite")
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    """Load Qt as the program does, or skip what imports it. This is the last hook before pytest-qt would load it."""
+    """Load Qt as the app does, or skip Qt tests if it is unavailable. Last hook before pytest-qt loads Qt."""
     if missing_libraries():
         pluginmanager.set_blocked("pytest-qt")
         sys.meta_path.insert(0, SkipQt())
@@ -69,36 +69,39 @@ def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    """Look for the programs that the mark `needs` names, before any fixture uses them."""
+    """Check for the programs listed in `needs` markers before any fixture uses them."""
     if absent := [name for mark in item.iter_markers("needs") for name in mark.args if not shutil.which(name)]:
         skip_unless_ci(missing(*absent))
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    """Say in one line what was skipped because it is not installed."""
+    """Print the missing dependencies that caused tests to be skipped."""
     if line := skipped_line(str(report.longrepr[2]) for report in terminalreporter.stats.get("skipped", ())):
         terminalreporter.write_line(line, yellow=True)
 
 
 def pytest_make_parametrize_id(val: object, argname: str) -> str | None:
-    """Shorten a long name. pytest puts it into a variable, which has at most 32 767 characters on Windows."""
+    """Shorten long test IDs.
+
+    pytest stores the ID in an environment variable, which Windows limits to 32,767 characters.
+    """
     return f"{argname} of length {len(val)}" if isinstance(val, str | bytes) and len(val) > 1_000 else None
 
 
 def pytest_collection() -> None:
-    """Collecting tests makes millions of objects, and little garbage."""
+    """Disable the garbage collector during test collection, which creates millions of objects but little garbage."""
     gc.disable()
 
 
 def pytest_collection_finish() -> None:
-    """Leave what stays for good, thousands of tests among it, out of each later search for cycles."""
+    """Re-enable the garbage collector, excluding long-lived objects such as test items from future scans."""
     gc.freeze()
     gc.enable()
 
 
 @pytest.fixture(scope="module", autouse=True)
 def _small_heap() -> Iterator[None]:
-    """The same for what a module has imported or cached, so that `_no_leaks` stays cheap."""
+    """Freeze the objects that each test module imported or cached, so that `_no_leaks` stays cheap."""
     yield
     gc.collect()
     gc.freeze()
@@ -106,10 +109,10 @@ def _small_heap() -> Iterator[None]:
 
 @pytest.fixture(autouse=True)
 def _no_leaks(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Collect the garbage of a test, so that the warning about an unclosed socket fails it, and not a later one."""
+    """Collect garbage after each test, so that an unclosed socket fails the test that leaked it."""
     yield
     request.node.funcargs.clear()
-    for name in ("last_value", "last_traceback", "last_exc"):  # they keep the variables of a failed test
+    for name in ("last_value", "last_traceback", "last_exc"):  # these keep a failed test's locals alive
         vars(sys).pop(name, None)
     gc.collect()
     gc.enable()  # see `_no_automatic_collection`
@@ -117,7 +120,7 @@ def _no_leaks(request: pytest.FixtureRequest) -> Iterator[None]:
 
 @pytest.fixture(autouse=True)
 def _same_umask() -> Iterator[None]:
-    """Restore what the programs set for their process: some tests run them in this one."""
+    """Restore the umask, which entry points change when tests run them in-process."""
     before = os.umask(0o077)
     os.umask(before)
     yield
@@ -126,20 +129,20 @@ def _same_umask() -> Iterator[None]:
 
 @pytest.fixture
 def qt_libraries() -> None:
-    """Skip the test on a system without them."""
+    """Skip the test if Qt's system libraries are missing."""
     if missing_libraries():
         skip_unless_ci(missing(QT))
 
 
 @pytest.fixture(scope="session")
 def captures() -> Path:
-    """The folder of frames and HTTP answers of a real gateway; its README says what a line holds."""
+    """Return the directory of traffic captured from a real gateway. Its README describes the format."""
     return Path(__file__).parent / "fixtures" / "captures"
 
 
 @pytest.fixture
 def without_fts5(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Make SQLite refuse the tables of a journal with “no such module”, like a build without FTS5."""
+    """Simulate an SQLite build without FTS5, where creating a journal fails with “no such module”."""
     monkeypatch.setattr(schema, "_TABLES", schema._TABLES.replace("USING fts5", "USING absent"))
     schema.is_supported.cache_clear()
     yield
@@ -167,7 +170,7 @@ def _qt_loop() -> asyncio.AbstractEventLoop:
 
 @pytest.fixture(scope="session")
 def qapp(qapp: "QApplication") -> "QApplication":
-    """Return the application with its fonts; closing a window never ends it."""
+    """Return the `QApplication`, with fonts loaded and quit-on-last-window-closed disabled."""
     from helios_desktop.qt.style.theme import load_fonts  # noqa: PLC0415
 
     load_fonts()

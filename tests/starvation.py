@@ -1,7 +1,7 @@
-"""Lets pytest-rerunfailures run a test with a real server once more if it failed while the machine was starved.
+"""Pytest plugin that retries a `real_server` test once if it failed under CPU starvation.
 
-A member that gets no processor for an election timeout is a fault that the test did not plan, and does not expect.
-The second result counts, whatever the machine does then.
+A member that gets no CPU time for a whole election timeout causes a fault that the test does not expect.
+The retry uses pytest-rerunfailures, and its result is final regardless of load.
 """
 
 import os
@@ -15,12 +15,15 @@ import pytest
 _MAX_STALL_S: Final = 1.0
 """etcd's default election timeout."""
 _MAX_LOAD_PER_CORE: Final = 4
-"""The kernel prefers a thread that only sleeps, so a busy member can starve while that thread is on time."""
+"""Load average per core above which the machine counts as starved.
+
+The scheduler favours sleeping threads, so a busy member can starve even though the watchdog wakes on time.
+"""
 _PERIOD_S: Final = 0.05
 
 
 class _StallWatch(threading.Thread):
-    """Only sleeps, and notes the longest time that it was not woken."""
+    """A watchdog thread that records the longest interval between its wake-ups."""
 
     def __init__(self) -> None:
         super().__init__(daemon=True)
@@ -42,7 +45,7 @@ class _StallWatch(threading.Thread):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Watch the machine during a test with a real server."""
+    """Monitor for CPU starvation during a `real_server` test."""
     if item.get_closest_marker("real_server") is None:
         return (yield)
     watch = _StallWatch()
@@ -56,6 +59,6 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Give each run a time limit of its own: pytest-timeout stops the common one at the first failure."""
+    """Give each attempt its own timeout, since pytest-timeout cancels a shared timer on the first failure."""
     if item.get_closest_marker("real_server") and not item.get_closest_marker("timeout"):
         item.add_marker(pytest.mark.timeout(func_only=True))

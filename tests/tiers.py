@@ -1,7 +1,7 @@
-"""A pytest plugin that divides the tests into the quick tier of `make test` and the slow one of `make check`.
+"""Pytest plugin that splits the suite into a quick tier (`make test`) and a slow tier (`make check`).
 
-A test is slow if it has the mark `slow` or `real_server`; a single case gets it by `pytest.param(..., marks=...)`.
-Without `--tier`, pytest runs the quick tier, or all tests in the paths that it is given.
+Tests marked `slow` or `real_server` are in the slow tier. Use `pytest.param(..., marks=...)` to mark a single case.
+Without `--tier`, pytest runs the quick tier, or both tiers if paths are given.
 """
 
 import os
@@ -18,7 +18,7 @@ _MAX_WORKERS: Final = 8
 
 
 def slow_except(cases: Iterable[str | int], *quick: str | int) -> list[Any]:
-    """Return the cases for `parametrize`, all marked `slow` but the named ones. A wrong name is a `ValueError`."""
+    """Return `parametrize` cases, marked `slow` unless listed in `quick`. Raise `ValueError` for unknown names."""
     names = list(cases)
     if unknown := set(quick).difference(names):
         raise ValueError(f"These cases do not exist: {sorted(unknown)}")
@@ -34,14 +34,14 @@ def _tier(config: pytest.Config) -> str:
 
 
 def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
-    """Run single files in this process. Otherwise use one worker more than cores, because many tests wait."""
+    """Use no workers for individual files. Otherwise use one per core plus one, since many tests mostly wait."""
     if all(".py" in argument for argument in config.args):
         return 0
     return min((os.cpu_count() or 1) + 1, _MAX_WORKERS)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Do not even import a slow module in the quick tier: that takes time, and it may need other packages."""
+    """Ignore slow modules in the quick tier, since importing them takes time and may require extra packages."""
     is_module = collection_path.match("test_*.py")
     return (
         is_module and _tier(config) == "quick" and bool(_SLOW_MODULE.search(collection_path.read_text("utf-8")))
@@ -62,9 +62,9 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
-    """Run the tests with real servers one at a time. Their time limit begins after the wait."""
+    """Serialize `real_server` tests across workers. Waiting for the lock does not count towards the timeout."""
     if item.get_closest_marker("real_server") is None or "PYTEST_XDIST_WORKER" not in os.environ:
         return (yield)
-    # Each worker has its temporary folder inside the one of the run.
+    # The workers' temporary directories share a parent, so all workers use the same lock file.
     with FileLock(Path(item.config.option.basetemp).with_name("server.lock")):
         return (yield)

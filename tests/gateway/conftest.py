@@ -1,4 +1,4 @@
-"""Fixtures for the tests of the gateway."""
+"""Shared fixtures for gateway tests."""
 
 from collections.abc import AsyncIterator
 
@@ -9,6 +9,6 @@ from tests.support.gateway import Served, serving
 
 @pytest.fixture
 async def served() -> AsyncIterator[Served]:
-    """A gateway that sends no periodic messages."""
+    """Yield a gateway that sends no periodic messages, with a logged-in client."""
     async with serving() as item:
         yield item

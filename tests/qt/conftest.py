@@ -1,4 +1,4 @@
-"""Fixtures for the tests of the window: a monitor that the test feeds, and a fake host."""
+"""Shared fixtures for GUI tests: fake clusters, a fake host and the main window."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -19,43 +19,43 @@ from tests.support.window import main_window
 
 for _wait in (QtBot.waitUntil, QtBot.waitSignal):
     assert _wait.__kwdefaults__ is not None
-    _wait.__kwdefaults__["timeout"] = 60_000  # a busy machine needs more than their 5 s, and there is no setting
+    _wait.__kwdefaults__["timeout"] = 60_000  # the 5 s default is too short under load and is not configurable
 
 
 @pytest.fixture
 def fake() -> FakeCluster:
-    """Return a cluster of which nothing is known yet."""
+    """Return a fake cluster that has sent no messages yet."""
     return FakeCluster()
 
 
 @pytest.fixture
 def live(fake: FakeCluster) -> FakeCluster:
-    """Return a cluster that is live and well."""
+    """Return a connected, healthy cluster with node1 as leader."""
     fake.go_live()
     return fake
 
 
 @pytest.fixture
 def demo() -> FakeDemo:
-    """Return a demo gateway."""
+    """Return a fake demo client."""
     return FakeDemo()
 
 
 @pytest.fixture
 def host(tmp_path: Path) -> FakeHost:
-    """Return a program without profiles and without a keyring."""
+    """Return a fake application backend with no saved clusters and no keyring."""
     return FakeHost(tmp_path / "config")
 
 
 @pytest.fixture
 def settings(tmp_path: Path) -> QSettings:
-    """Return settings of this test only."""
+    """Return temporary window settings."""
     return QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
 
 
 @pytest.fixture
 async def hidden_window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
-    """Return a window that is not shown yet, so that the test can set its first size."""
+    """Yield a window that is not shown yet, so that the test can set its initial size."""
     async with main_window(host, qapp, settings) as window:
         yield window
 
@@ -69,7 +69,7 @@ async def window(hidden_window: MainWindow) -> MainWindow:
 
 @pytest.fixture
 async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeCluster]:
-    """Return a cluster that is live and recorded: twenty seconds ago node2 took over from node1."""
+    """Yield a live, recorded cluster in which node2 took over from node1 twenty seconds ago."""
     made = await journal(tmp_path / "demo.journal")
     await written(made)
     yield made
@@ -78,14 +78,14 @@ async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeClus
 
 @pytest.fixture
 def view(qapp: QApplication) -> ViewContext:
-    """Return a context that shows nothing, in the dark theme whatever an earlier test has left."""
+    """Return an empty `ViewContext`, and reset the application to the dark theme."""
     apply_colours(qapp, DARK)
     return ViewContext(DARK, TimeStyle.UTC)
 
 
 @pytest.fixture
 def cluster() -> FakeGoCluster:
-    """Return three real gateways that have reported for a while; node-3 leads."""
+    """Return a cluster of three fake Go gateways with 20 seconds of history and node-3 as leader."""
     made = FakeGoCluster()
     made.open()
     made.run(20)

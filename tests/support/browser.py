@@ -29,20 +29,20 @@ _OPTIONS: Final = (
 
 
 def find_chromium() -> str:
-    """Return the path of the browser. Without one, the test is skipped, except in CI."""
+    """Return the path to Chromium. If it is not installed, skip the test, or fail in CI."""
     paths = filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome")))
     return next(paths, None) or skip_unless_ci(missing("chromium"))
 
 
 class Page:
-    """One page of the browser."""
+    """A browser tab."""
 
     def __init__(self, socket: aiohttp.ClientWebSocketResponse[bool]) -> None:
         self._socket = socket
         self._numbers = itertools.count(1)
 
     async def call(self, method: str, **parameters: Any) -> Any:
-        """Send a command of the protocol, and return its result."""
+        """Send a DevTools command and return its result."""
         number = next(self._numbers)
         await self._socket.send_json({"id": number, "method": method, "params": parameters})
         while True:
@@ -62,7 +62,7 @@ class Page:
         await until(lambda: self.run(code))
 
     async def show(self, url: str, width: int, scheme: str = "dark") -> None:
-        """Load a page in a window of this width."""
+        """Load a URL with the given viewport width and colour scheme."""
         is_phone = width < 600
         size = {"width": width, "height": 800, "deviceScaleFactor": 2 if is_phone else 1, "mobile": is_phone}
         await self.call("Emulation.setDeviceMetricsOverride", **size)
@@ -71,14 +71,14 @@ class Page:
         await self.until("document.readyState === 'complete'")
 
     async def picture(self) -> bytes:
-        """Return what is visible as PNG."""
+        """Return a PNG screenshot of the viewport."""
         return base64.b64decode((await self.call("Page.captureScreenshot"))["data"])
 
 
 @asynccontextmanager
 async def browsing(profile: Path) -> AsyncIterator[Page]:
-    """Start the browser with a new profile, and give its page."""
-    # Chromium does not start as root with its sandbox.
+    """Start Chromium with the given profile directory and yield a blank page."""
+    # Chromium refuses to run as root unless its sandbox is disabled.
     options = [*_OPTIONS, *(["--no-sandbox"] if hasattr(os, "geteuid") and os.geteuid() == 0 else [])]
     process = await asyncio.create_subprocess_exec(
         find_chromium(), *options, f"--user-data-dir={profile}", "about:blank", stderr=asyncio.subprocess.PIPE

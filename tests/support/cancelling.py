@@ -1,4 +1,4 @@
-"""Cancels blocking work that a test calls without a thread."""
+"""Simulate cancellation of blocking functions that a test calls directly instead of in a worker thread."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -8,7 +8,7 @@ from helios_desktop.core.system.threads import IsCancelled, is_cancelled
 
 @contextmanager
 def cancelled_if(condition: IsCancelled) -> Iterator[None]:
-    """Let the work within the block see a cancellation as soon as `condition` returns True."""
+    """Make cancellation checks inside the block use `condition`."""
     token = is_cancelled.set(condition)
     try:
         yield

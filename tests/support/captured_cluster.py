@@ -1,4 +1,4 @@
-"""A cluster with one Helios gateway per node, from captured frames and responses that are shifted in time."""
+"""A fake cluster with one Go gateway per node, built from time-shifted captures of real traffic."""
 
 import copy
 import json
@@ -34,7 +34,7 @@ ANSWERS: Final = json.loads((CAPTURES / "rest_leader.json").read_text("utf-8"))
 
 
 def replay(fake: FakeCluster, capture: str, observer: str, until_s: float) -> None:
-    """Let `observer` see what the one gateway of a captured scenario sent until then, with pings and their pongs."""
+    """Replay the first `until_s` seconds of a single-gateway capture as `observer`, adding pings and pongs."""
     for observation in captured(CAPTURES / capture):
         at_s = observation.received_ns / NS - START_S
         if at_s > until_s:
@@ -46,7 +46,7 @@ def replay(fake: FakeCluster, capture: str, observer: str, until_s: float) -> No
 
 
 def pong(fake: FakeCluster, observer: str) -> None:
-    """Let a ping be answered within two milliseconds."""
+    """Simulate a ping and its pong, with a round-trip time of 1.8 ms."""
     fake.see(Observation(observer, 1, fake.now_ns, Kind.SENT, PING_FRAME))
     fake.now_s += 0.0018
     stamp = moment(fake.now_ns + 4_000_000, TimeStyle.UTC).isoformat()
@@ -54,10 +54,15 @@ def pong(fake: FakeCluster, observer: str) -> None:
 
 
 class FakeGoCluster:
-    """Nodes, of which some have gateways that `fake` observes. Set `leaders`, `down` and `term`, then `run`.
+    """A three-node cluster observed through Go gateways. Set the attributes, then call `run`.
 
-    leaders: who says that it leads; more than one is what Raft rules out
-    polled:  nodes whose gateway reports its status only over REST
+    Attributes:
+        observed: Nodes whose gateways are monitored; all three by default.
+        fake: The `FakeCluster` that receives the messages.
+        leaders: Nodes that claim to be leader. More than one simulates a Raft safety violation.
+        polled: Nodes whose gateways report their status only over REST.
+        down: Nodes that send nothing and that the leader cannot reach.
+        term: The term that all nodes report.
     """
 
     def __init__(self, *observed: str, name: str = "prod-eu", environment: str = "PROD") -> None:
@@ -75,19 +80,19 @@ class FakeGoCluster:
         self._beat = 0
 
     def open(self, *nodes: str) -> None:
-        """Let these gateways' sessions go live, as far as that is up to the connection."""
+        """Connect to the given nodes' gateways (by default, all observed ones) without sending a status."""
         for node in nodes or self.observed:
             for phase in (Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING, Phase.LIVE):
                 self.fake.phase(GATEWAYS[node], phase, token_expires_at_ns=self.fake.now_ns + 900 * NS)
             pong(self.fake, GATEWAYS[node])
 
     def lose(self, node: str, cause: Cause, **more: Any) -> None:
-        """Let a gateway's connection fail, and the next attempt come soon."""
+        """Simulate a connection failure, with a retry due in 8 seconds."""
         retry_at_ns = self.fake.now_ns + 8 * NS
         self.fake.phase(GATEWAYS[node], Phase.BACKOFF, cause, attempt=1, retry_at_ns=retry_at_ns, **more)
 
     def run(self, seconds: int) -> None:
-        """Let time pass: beats, pings, and every answer over REST that is asked for by then."""
+        """Advance the clock, delivering periodic statuses, pongs and REST responses."""
         for _second in range(seconds):
             self.fake.now_s = float(int(self.fake.now_s) + 1)
             self.fake.tick()
@@ -99,7 +104,7 @@ class FakeGoCluster:
         self.fake.now_s += 0.4
 
     def status(self, node: str) -> None:
-        """Let a gateway report its status now, over the WebSocket or REST."""
+        """Deliver a node's status over the WebSocket, or over REST if the node is polled."""
         text = json.dumps({"type": "status_update", "timestamp": self._stamp(), "data": self.data(node)})
         if node in self.polled:
             self.fake.rest(GATEWAYS[node], RestCall.STATUS, json.dumps(self.data(node)))
@@ -107,7 +112,7 @@ class FakeGoCluster:
             self.fake.see(Observation(GATEWAYS[node], 1, self.fake.now_ns, Kind.FRAME, text))
 
     def answer(self, node: str, call: RestCall) -> None:
-        """Let a gateway answer a call over REST as the captured leader did, of this node."""
+        """Deliver the captured leader's response to a REST call, adapted to `node`."""
         key = next(key for key in ANSWERS if key.partition("?")[0] == call.value)
         body = copy.deepcopy(ANSWERS[key]["body"])
         if call is RestCall.LATENCY:
@@ -118,11 +123,11 @@ class FakeGoCluster:
         self.fake.rest(GATEWAYS[node], call, json.dumps(body))
 
     def commit_of(self, node: str) -> int:
-        """What its commit index is now, give or take a few entries."""
+        """Return the approximate current commit index."""
         return 104_000 + int(_ENTRIES_A_SECOND * (self.fake.now_s - START_S))
 
     def data(self, node: str) -> dict[str, Any]:
-        """A captured status of a leader or a follower, as this node would report it now."""
+        """Return a captured leader or follower status, adapted to the node's current state."""
         leads = node in self.leaders
         status = copy.deepcopy((LEADER if leads else FOLLOWER)[self._beat // BEAT_S % len(FOLLOWER)])
         commit = self.commit_of(node) + self._rng.randrange(20)

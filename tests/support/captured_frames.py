@@ -1,4 +1,4 @@
-"""Captured messages of a Go gateway."""
+"""Load WebSocket messages captured from a Go gateway."""
 
 import json
 from pathlib import Path
@@ -18,7 +18,7 @@ def captured_frames(folder: Path, pattern: str = "*.jsonl") -> list[str]:
 
 
 def captured_data(folder: Path, name: str, message_type: str) -> dict[str, Any]:
-    """Return the data of the first message of a type in a capture."""
+    """Return the `data` of a capture's first message of the given type."""
     frames = map(json.loads, captured_frames(folder, name))
     data: dict[str, Any] = next(frame["data"] for frame in frames if frame["type"] == message_type)
     return data

@@ -1,4 +1,4 @@
-"""What the guide of the Helios API documents."""
+"""Message types defined by the Helios protocol."""
 
 from typing import Final
 
@@ -14,4 +14,4 @@ SERVER_MESSAGE_TYPES: Final = (
     "error",
     "pong",
 )
-"""The ten documented types, in the order of the guide."""
+"""The ten server message types, in the order that the protocol docs list them."""

@@ -1,4 +1,4 @@
-"""Runs the command of `make cluster`."""
+"""Run the PySyncObj example (`make cluster`) in a subprocess."""
 
 import asyncio
 import os
@@ -19,7 +19,7 @@ EXAMPLE = Path(__file__).parents[2] / "server/examples/pysyncobj_cluster.py"
 
 
 class Example:
-    """The process of the example, and what it has printed."""
+    """The example's process and its captured output."""
 
     def __init__(self, process: asyncio.subprocess.Process) -> None:
         self.process = process
@@ -27,7 +27,7 @@ class Example:
         self.recoveries_s = list[float]()
 
     async def read(self) -> None:
-        """Collect the output until it ends, and the times at which writes began to work."""
+        """Capture output until EOF, recording each time that writes start to succeed."""
         assert self.process.stdout is not None
         async for line in self.process.stdout:
             self.output += line.decode()
@@ -36,12 +36,12 @@ class Example:
 
     @property
     def pids(self) -> dict[str, int]:
-        """The latest process of each node."""
+        """The most recent PID of each node."""
         return {node: int(pid) for node, pid in re.findall(r"(node\d) is process (\d+)", self.output)}
 
     @property
     def addresses(self) -> str:
-        """The gateways in the command that opens the window."""
+        """The gateway addresses in the `helios-desktop` command that the example prints."""
         return str(re.findall(r"helios-desktop (\S+) --user admin", self.output)[0])
 
     def can_write(self) -> bool:
@@ -56,12 +56,15 @@ class Example:
         await until(lambda: self.output.count("has ended") == ended)
 
     def start_again(self) -> None:
-        """Do what the example says."""
+        """Restart killed nodes by sending SIGUSR1, as the example's output instructs."""
         os.kill(int(re.findall(r"kill -USR1 (\d+)", self.output)[-1]), signal.SIGUSR1)
 
 
 def three_free_ports() -> int:
-    """Return the first. They are below those that the system hands out, so they stay free while a node is down."""
+    """Return the first of three consecutive free ports.
+
+    They are below the ephemeral range, so they stay free while a node is down.
+    """
     for first in range(21_000 + os.getpid() % 3_000 * 3, 32_000, 3):
         with suppress(OSError), ExitStack() as stack:
             for port in range(first, first + 3):
@@ -72,7 +75,7 @@ def three_free_ports() -> int:
 
 @asynccontextmanager
 async def running_example(folder: Path, *arguments: str) -> AsyncIterator[Example]:
-    """Start it with its data in `folder`, and wait until writes work or it has ended."""
+    """Run the example with its data in `folder`. Yield once writes succeed or the process has exited."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, str(EXAMPLE), "--port", str(three_free_ports()), *arguments),
         stdout=asyncio.subprocess.PIPE,

@@ -1,4 +1,4 @@
-"""How many random examples a test tries: few in the suite, a hundred times as many with `HELIOS_FUZZ=1`."""
+"""Hypothesis example counts: low by default, and 100 times higher with `HELIOS_FUZZ=1`."""
 
 import os
 from typing import Final
@@ -9,5 +9,5 @@ IS_FUZZING: Final = bool(os.environ.get("HELIOS_FUZZ"))
 
 
 def examples(count: int) -> settings:
-    """Try so many in `make test`: for tests whose examples take long."""
+    """Return settings that limit an expensive test to `count` examples, or 100 times as many when fuzzing."""
     return settings(max_examples=count * 100 if IS_FUZZING else count)

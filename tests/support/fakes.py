@@ -1,4 +1,4 @@
-"""A cluster whose messages the test sends, and a fake application that records the calls of the window."""
+"""Test doubles for GUI tests: a scripted cluster, and a fake application backend that records calls."""
 
 import json
 import random
@@ -46,7 +46,7 @@ START_S = 1_700_000_000
 
 
 class SpyMonitor(Monitor):
-    """A monitor that does not run, and records its calls."""
+    """A monitor that is never started and records the calls made to it."""
 
     def __init__(
         self, config: ClusterConfig, now_ns: Callable[[], int], appender: JournalAppender | None = None
@@ -57,39 +57,40 @@ class SpyMonitor(Monitor):
         self.disconnects = 0
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
-        """Remember it too."""
+        """Subscribe and record the requested topics."""
         super().subscribe(topics)
         self.asked.append(topics)
 
     def reconnect_now(self) -> None:
-        """Count it."""
+        """Count the call without reconnecting."""
         self.reconnects += 1
 
     def disconnect(self) -> None:
-        """Count it."""
+        """Count the call without disconnecting."""
         self.disconnects += 1
 
 
 class RecordingMonitor(SpyMonitor):
-    """A monitor whose recording stands as the test says."""
+    """A monitor with a stubbed recording status."""
 
     status: RecordingStatus | None = None
 
     @property
     def recording(self) -> RecordingStatus | None:
-        """What the test says."""
+        """The `status` set by the test."""
         return self.status
 
     @property
     def recording_path(self) -> Path | None:
-        """A path that is not read."""
+        """A dummy path, or None if `status` is not set."""
         return None if self.status is None else Path("/recordings/demo.journal")
 
 
 class FakeCluster:
-    """The messages of the gateways of one cluster, on a clock that the test moves; by default one, of the demo.
+    """A cluster that feeds scripted gateway messages to a monitor, using a manual clock.
 
-    A `appender` must be open, and its run must have begun at `start_s`.
+    By default it is configured like the demo, with a single address. If `appender` is given, it must be open, with a
+    run that started at `start_s`.
     """
 
     def __init__(
@@ -107,49 +108,49 @@ class FakeCluster:
 
     @property
     def now_ns(self) -> int:
-        """The present."""
+        """The current fake time."""
         return round(self.now_s * NS)
 
     def see(self, observation: Observation) -> None:
-        """Take in one observation."""
+        """Apply an observation to the monitor."""
         self.monitor.apply(observation)  # as a session does
 
     def phase(self, observer: str, phase: Phase, cause: Cause = Cause.NONE, **more: Any) -> None:
-        """Let an observer's connection enter a phase."""
+        """Change an observer's connection phase."""
         self.see(connection_observation(observer, 1, self.now_ns, ConnectionChange(phase, cause, **more)))
 
     def tick(self) -> None:
-        """Let the monitor know that time went by."""
+        """Apply a clock tick at the current time."""
         self.see(tick(self.now_ns))
 
     def wait(self, seconds: int) -> None:
-        """Let so many seconds go by without a message, with a tick each."""
+        """Advance the clock with one tick per second and no messages."""
         for _second in range(seconds):
             self.now_s += 1
             self.tick()
 
     def frame(self, observer: str, message_type: str, data: object) -> None:
-        """Let an observer receive a message."""
+        """Deliver a WebSocket message to an observer."""
         text = json.dumps({"type": message_type, "timestamp": "2023-11-14T22:13:20Z", "data": data})
         self.see(Observation(observer, 1, self.now_ns, Kind.FRAME, text))
 
     def rest(self, observer: str, call: RestCall, text: str, status: int = 200) -> None:
-        """Let an observer receive an answer over REST."""
+        """Deliver a REST response to an observer."""
         self.see(Observation(observer, 1, self.now_ns, Kind.REST, text, call.source, status))
 
     def sent_subscribe(self, observer: str, topics: frozenset[Topic]) -> None:
-        """Let an observer's session have sent a subscribe."""
+        """Simulate an observer sending a `subscribe` message."""
         self.see(Observation(observer, 1, self.now_ns, Kind.SENT, subscribe_frame(topics)))
 
     def status(self, node: str, *, leader: str = "node1", term: int = 4, commit: int = 104_221) -> None:
-        """Let a node's own gateway send its status."""
+        """Deliver a status message from a node's gateway."""
         peers = [peer for peer in ("node1", "node2", "node3") if peer != node]
         state = "Leader" if node == leader else "Follower"
         facts = {"term": term, "commit_index": commit, "last_applied": commit, "leader": leader, "peers": peers}
         self.frame(node, "status", {"node_id": node, "state": state, **facts})
 
     def go_live(self) -> None:
-        """Bring all three gateways live; node1 leads."""
+        """Connect all three gateways and deliver their statuses, with node1 as leader."""
         for node in ("node1", "node2", "node3"):
             self.phase(node, Phase.SYNCING)
             self.phase(node, Phase.LIVE)
@@ -158,7 +159,7 @@ class FakeCluster:
 
 
 def strict_tasks() -> Tasks:
-    """Tasks of which none may fail: an error is one of the test, which pytest-qt finds."""
+    """Return a `Tasks` whose exceptions fail the test through pytest-qt's exception hook."""
 
     def fail(error: BaseException) -> None:
         sys.excepthook(type(error), error, error.__traceback__)
@@ -167,7 +168,7 @@ def strict_tasks() -> Tasks:
 
 
 class FakeDemo(DemoClient):
-    """A demo whose faults are only written down; `error` is the message of what it raises."""
+    """A demo client that records faults instead of injecting them."""
 
     def __init__(self) -> None:
         super().__init__("http://127.0.0.1:4242", "admin", "drowssap")
@@ -175,14 +176,14 @@ class FakeDemo(DemoClient):
         self.error: str | None = None
 
     async def fault(self, fault: Mapping[str, object]) -> None:
-        """Write it down."""
+        """Record the fault, and raise `DemoError` if `error` is set."""
         self.faults.append(dict(fault))
         if self.error:
             raise DemoError(self.error)
 
 
 class FakeHost:
-    """A program that only writes down what the window asks for; `error` is the message of what it raises."""
+    """An application backend that records the GUI's requests. Set `error` to simulate a failure with that message."""
 
     def __init__(self, folder: Path) -> None:
         self.saved_clusters = SavedClusters(folder)
@@ -199,50 +200,50 @@ class FakeHost:
         self.asked: list[tuple[str, OpenCluster | SavedCluster | None]] = []
 
     async def start_demo(self) -> None:
-        """Count it."""
+        """Count the call, and raise `DemoError` if `error` is set."""
         self.demos += 1
         if self.error:
             raise DemoError(self.error)
 
     async def connect(self, config: ClusterConfig) -> None:
-        """Write it down."""
+        """Record the configuration without connecting."""
         self.configs.append(config)
 
     async def reconfigure(self, _cluster: OpenCluster, config: ClusterConfig) -> None:
-        """Write it down."""
+        """Record the new configuration without applying it."""
         self.configs.append(config)
 
     async def close(self, cluster: OpenCluster) -> None:
-        """Remove it from the open clusters."""
+        """Remove a cluster from the list of open clusters."""
         self.opened = tuple(other for other in self.opened if other is not cluster)
 
     async def open_recording(self, path: Path) -> None:
-        """Write it down."""
+        """Record the path, and raise `RecordingError` if `error` is set."""
         self.recordings.append(path)
         if self.error:
             raise RecordingError(self.error)
 
     def open(self, fake: FakeCluster) -> OpenCluster:
-        """Let a cluster be open."""
+        """Add a fake cluster to the list of open clusters and return its entry."""
         self.opened = (*self.opened, open_cluster(fake.monitor))
         return self.opened[-1]
 
 
 def open_cluster(source: ClusterSource, demo: DemoAccess | None = None) -> OpenCluster:
-    """Return an open cluster that the test feeds."""
+    """Wrap a test-driven source in an `OpenCluster`."""
     opened = OpenCluster(source.config, demo)
     opened.monitor = cast("Monitor", source)
     return opened
 
 
 def add_to_fleet(fleet: Fleet, opened: OpenCluster) -> None:
-    """List an open cluster without the task that would run its monitor."""
+    """Add a cluster to a fleet without starting its monitor."""
     fleet._opened[opened] = None
     fleet._notify()
 
 
 def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | None = None) -> None:
-    """Show a replay as a file, or anything else as the only open cluster."""
+    """Show a `Replay` as a file, or any other source as the only open cluster. None clears the view."""
     if isinstance(source, Replay):
         view.navigator.open_file(source)
         assert view.replay is source, "the live cluster's own journal is not shown as a file"
@@ -254,13 +255,13 @@ def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | Non
 
 
 def view_of(fake: FakeCluster, times: TimeStyle = TimeStyle.UTC) -> ViewContext:
-    """Return what the parts of a window that shows this cluster share."""
+    """Return a `ViewContext` that shows the cluster."""
     view = ViewContext(DARK, times)
     show(view, fake.monitor)
     return view
 
 
 def select_event(view: ViewContext, number: int) -> None:
-    """Select the row of an event that is in memory, but not its time."""
+    """Select an in-memory event's row without changing the selected time."""
     assert view.source is not None
     view.navigator.select_time(view.navigator.selected_ns, event_row(number, view.source.log[number]))

@@ -1,4 +1,4 @@
-"""What is in a folder or a recording."""
+"""Helpers for inspecting directories and recordings."""
 
 import contextlib
 import sqlite3
@@ -12,7 +12,7 @@ FIXTURES: Final = Path(__file__).parents[1] / "fixtures"
 
 
 def names_in(folder: Path) -> list[str]:
-    """Return the sorted names of the entries of a folder."""
+    """Return a sorted directory listing."""
     return sorted(path.name for path in folder.iterdir())
 
 
@@ -23,7 +23,7 @@ def notes_in(path: Path) -> list[Note]:
 
 
 def observations_in(path: Path) -> int:
-    """Return the number of observations in a recording, or 0 as long as it cannot be read."""
+    """Return the number of observations in a recording, or 0 if it is not readable yet."""
     try:
         with contextlib.closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as connection:
             return int(connection.execute("SELECT coalesce(sum(last_seq - first_seq + 1), 0) FROM chunk").fetchone()[0])

@@ -1,4 +1,4 @@
-"""A gateway for one test, with a client that is logged in, and what clients of any gateway do."""
+"""A per-test gateway with a logged-in client, and WebSocket client helpers that work with any gateway."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -19,23 +19,23 @@ from tests.support.waiting import DEADLINE_S
 Socket: TypeAlias = "aiohttp.ClientWebSocketResponse[bool]"
 
 SLOW = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
-"""Periods so long that no periodic message is sent during a test."""
+"""Limits with intervals so long that no periodic message is sent during a test."""
 
 
 class Clock:
-    """A wall clock that only the test advances."""
+    """A manually advanced wall clock."""
 
     def __init__(self) -> None:
         self.now_ns = 1_800_000_000_000_000_000
 
     def __call__(self) -> int:
-        """Nanoseconds since the epoch."""
+        """Return the time in nanoseconds since the epoch."""
         return self.now_ns
 
 
 @dataclass
 class Served:
-    """A running gateway and a browser-like session with it."""
+    """A running gateway and an HTTP client session for it."""
 
     gateway: Gateway
     url: str
@@ -44,8 +44,8 @@ class Served:
     headers: dict[str, str] = field(default_factory=dict)
     refresh_token: str = ""
 
-    async def log_in(self, username: str = "admin", password: str = "admin123") -> dict[str, Any]:  # noqa: S107 - the guide's demo login
-        """Log in; `headers` are this user's from then on."""
+    async def log_in(self, username: str = "admin", password: str = "admin123") -> dict[str, Any]:  # noqa: S107 - demo credentials
+        """Log in, store the user's token in `headers`, and return the response body."""
         body = {"username": username, "password": password}
         async with self.http.post(f"{self.url}/api/auth/login", json=body) as answer:
             assert answer.status == 200
@@ -55,18 +55,18 @@ class Served:
         return result
 
     async def ask(self, method: str, path: str, **options: Any) -> tuple[int, str]:
-        """Send a request, and return the status and the body of the response."""
+        """Send a request and return the response status and body."""
         async with self.http.request(method, self.url + path, **options) as answer:
             return answer.status, await answer.text()
 
     async def open(self, node: str = "", **options: Any) -> Socket:
-        """Open a socket."""
+        """Open an authenticated WebSocket, optionally for a specific node."""
         url = f"{self.url}/ws/cluster" + (f"?node={node}" if node else "")
         opened: Socket = await self.http.ws_connect(url, headers=self.headers, **options)
         return opened
 
     async def fault(self, **body: Any) -> None:
-        """Inject a fault, which must succeed."""
+        """Inject a fault and assert that the gateway accepts it."""
         async with self.http.post(f"{self.url}/api/demo/faults", json=body, headers=self.headers) as answer:
             assert answer.status == 200
             assert await answer.json() == {"ok": True}
@@ -83,9 +83,9 @@ async def serving(
     is_logged_in: bool = True,
     **options: Any,
 ) -> AsyncIterator[Served]:
-    """Serve a simulation; other arguments are fields of `AccessRules` and `GatewayOptions`.
+    """Run a gateway for a simulated cluster. `options` sets fields of `AccessRules` and `GatewayOptions`.
 
-    Without a `speed`, the simulation stands still, so that a slow test does not receive messages that it did not cause.
+    The simulation is paused unless `speed` is given, so a slow test does not receive unrelated messages.
     """
     clock = Clock()
     rules = AccessRules(**{name: options.pop(name) for name in [*options] if name in AccessRules.__slots__})
@@ -99,15 +99,15 @@ async def serving(
         yield served
 
 
-async def log_in(url: str, username: str = "admin", password: str = "admin123", **options: Any) -> str:  # noqa: S107 - the guide's demo login
-    """Log in on a connection of its own, and return the token. `options` are those of the request."""
+async def log_in(url: str, username: str = "admin", password: str = "admin123", **options: Any) -> str:  # noqa: S107 - demo credentials
+    """Log in over a new connection and return the token. `options` is passed to the aiohttp request."""
     body = {"username": username, "password": password}
     async with aiohttp.ClientSession() as http, http.post(f"{url}/api/auth/login", json=body, **options) as answer:
         return str((await answer.json())["token"])
 
 
 async def next_of(socket: Socket, message_type: str, **data: object) -> dict[str, Any]:
-    """Return the next message of that type that contains `data`, and skip others."""
+    """Return the next message of the given type that contains `data`, skipping all others."""
     async with asyncio.timeout(DEADLINE_S):
         while True:
             message: dict[str, Any] = await socket.receive_json()
@@ -122,7 +122,7 @@ async def ping(socket: Socket) -> str:
 
 
 async def is_alive(socket: Socket) -> bool:
-    """Return whether a ping is answered, perhaps after other messages."""
+    """Send a ping and return whether a pong arrives before the socket closes."""
     await socket.send_json({"type": "ping"})
     async with asyncio.timeout(DEADLINE_S):
         while (frame := await socket.receive()).type is aiohttp.WSMsgType.TEXT:
@@ -132,7 +132,7 @@ async def is_alive(socket: Socket) -> bool:
 
 
 async def close_of(socket: Socket) -> tuple[int, str]:
-    """Skip all messages, and return the code and the reason of the close frame."""
+    """Read until the socket closes, and return the close code and reason."""
     async with asyncio.timeout(DEADLINE_S):
         while (frame := await socket.receive()).type is aiohttp.WSMsgType.TEXT:
             pass

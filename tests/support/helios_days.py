@@ -1,4 +1,4 @@
-"""Records hours or days of three nodes that send what the guide says, in virtual time, through a real monitor."""
+"""Generate hours or days of history for a three-node Helios cluster, using a real monitor and virtual time."""
 
 import random
 import sqlite3
@@ -26,12 +26,12 @@ from helios_protocol.timestamps import NS
 from tests.support.spec_server import EXAMPLES, message_text
 
 Mood = Literal["calm", "elections", "errors"]
-"""Nothing but snapshots and metrics; also an election every 20 s; or also an error every second."""
+"""Cluster activity on top of snapshots and metrics: none, an election every 20 s, or an error every second."""
 NODES: Final = ("node1", "node2", "node3")
 
 
 def messages_at(second: int, mood: Mood, term: int, rng: random.Random) -> Iterator[tuple[str, str, object]]:
-    """Yield the node, type and data of what is sent in this second of the cluster's life."""
+    """Yield `(node, type, data)` for each message sent during the given second."""
     leader = NODES[term % 3]
     index = 10 * second
     if mood == "elections" and second % 20 == 0:
@@ -63,7 +63,7 @@ def messages_at(second: int, mood: Mood, term: int, rng: random.Random) -> Itera
 async def record_days(
     path: Path, end_s: int, length_s: int, mood_at: Callable[[int], Mood], addresses: str = "localhost:1"
 ) -> None:
-    """Add a run to a journal, described as 0.4.0 did it. `mood_at` gets the seconds since its start."""
+    """Append a run to a journal, with metadata as written by 0.4.0. `mood_at` receives the seconds into the run."""
     start_ns = (end_s - length_s) * NS
     rng = random.Random(1)
     term = 3
@@ -88,7 +88,7 @@ async def record_days(
 
 
 def zero_page(journal: Path, table: str) -> None:
-    """Overwrite the oldest page of a table or an index with zeros, as a failing disk does. A writer never needs it."""
+    """Simulate disk corruption by zeroing the oldest page of a table or index, which writers never read."""
     with closing(sqlite3.connect(journal)) as connection:
         (page,) = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = ?", (table,)).fetchone()
         (size,) = connection.execute("PRAGMA page_size").fetchone()

@@ -1,4 +1,4 @@
-"""Builds incidents for the tests of what shows them."""
+"""Incident factories for tests of code that displays incidents."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -15,7 +15,7 @@ from helios_protocol.timestamps import NS
 def incident_of(
     cause: str, nodes: Sequence[str] = (), since_ns: int = 0, until_ns: int | None = None, **fields: Any
 ) -> Incident:
-    """Return an incident with the same fault for each member. `fields` are those of `Fault` or of `Incident`."""
+    """Build an incident with the same fault on each node. `fields` sets `Fault` or `Incident` fields."""
     of_fault = {name: fields.pop(name) for name in Fault.__struct_fields__ if name in fields}
     faults = tuple(
         Fault(cause=cause, node=node, since_ns=since_ns, until_ns=until_ns, **of_fault) for node in nodes or [""]

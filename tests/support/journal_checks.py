@@ -1,4 +1,4 @@
-"""Checks that every journal must pass, and damage that every program must survive."""
+"""Journal integrity checks and corruption helpers."""
 
 import sqlite3
 from collections import Counter
@@ -11,16 +11,16 @@ from helios_desktop.core.journal.chunk import MAX_LINES, ChunkHeader, ChunkLine,
 from helios_desktop.core.journal.events import periodic_events
 
 PAGE: Final = 4_096
-"""The size of a page of a journal, in bytes."""
+"""The journal's SQLite page size, in bytes."""
 
 
 def damage_page_of(path: Path, table: str, *, is_root: bool) -> None:
-    """Overwrite the root page of a table, or one of the pages with its rows."""
+    """Zero a table's root page, or its first child page if `is_root` is false."""
     with closing(sqlite3.connect(path)) as connection:
         (page,) = connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = ?", (table,)).fetchone()
     content = bytearray(path.read_bytes())
     if not is_root:
-        # The places of its cells follow the 12 bytes of its header. Each cell begins with the number of a page.
+        # Cell offsets follow the 12-byte page header. Each cell starts with a child page number.
         first_cell = (page - 1) * PAGE + int.from_bytes(content[(page - 1) * PAGE + 12 :][:2])
         page = int.from_bytes(content[first_cell : first_cell + 4])
     content[(page - 1) * PAGE : page * PAGE] = bytes(PAGE)
@@ -34,18 +34,18 @@ def chunks_of(connection: sqlite3.Connection) -> list[tuple[ChunkHeader, list[Ch
 
 
 def observation_numbers(connection: sqlite3.Connection) -> list[int]:
-    """Return the numbers of all observations, in order."""
+    """Return all observation sequence numbers, in order."""
     return [seq for header, _lines in chunks_of(connection) for seq in range(header.first_seq, header.last_seq + 1)]
 
 
 def event_numbers(connection: sqlite3.Connection) -> list[int]:
-    """Return the numbers of all events, in order: those with a row, and periodic messages."""
+    """Return all event IDs in order, from both the `event` table and periodic messages."""
     periodic = [stored.id for header, lines in chunks_of(connection) for stored in periodic_events(lines, header)]
     return sorted(periodic + [number for (number,) in connection.execute("SELECT id FROM event")])
 
 
 def check_whole(connection: sqlite3.Connection) -> None:
-    """Check the file with SQLite, its full-text index against the events, and the headers of its chunks."""
+    """Check the integrity of the database, the full-text index and the chunk headers."""
     assert connection.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
     with connection:
         connection.execute("INSERT INTO event_text (event_text, rank) VALUES ('integrity-check', 1)")
@@ -53,7 +53,7 @@ def check_whole(connection: sqlite3.Connection) -> None:
 
 
 def check_headers(connection: sqlite3.Connection) -> None:
-    """Check that the headers say what is in the chunks, and that chunks end at checkpoints and runs."""
+    """Check that chunk headers match their contents, and that no chunk spans a checkpoint or run boundary."""
     chunks = chunks_of(connection)
     headers = [header for header, _lines in chunks]
     all_counts = connection.execute("SELECT periodic FROM chunk ORDER BY first_seq").fetchall()

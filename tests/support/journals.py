@@ -1,4 +1,4 @@
-"""Writes journals from the observations of a made-up cluster."""
+"""Build synthetic observations and write them to journals."""
 
 import json
 from collections.abc import Iterable, Sequence
@@ -28,13 +28,13 @@ ABOUT = {"cluster": "Test", "environment": "", "sources": "http://gw:8080\nhttp:
 
 
 def frame(second: float, message: object, observer: str = OBSERVER) -> Observation:
-    """Return a message that is received at this second. Values other than text become JSON."""
+    """Return a frame received `second` seconds after `START_NS`. Non-string messages are JSON-encoded."""
     text = message if isinstance(message, str) else json.dumps(message)
     return Observation(observer, 1, START_NS + int(second * NS), Kind.FRAME, text)
 
 
 def status(second: float, *, term: int = 5, leader: str = "node1", commit: int = 10) -> Observation:
-    """Return a status of node1 as the documented API sends it."""
+    """Return a status message from node1 in the documented format."""
     data = {
         "node_id": "node1",
         "state": "Leader" if leader == "node1" else "Follower",
@@ -62,7 +62,7 @@ def scenario(seconds: int, *, elections: Sequence[int] = ()) -> list[Observation
 
 
 def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
-    """Write one session per sequence of observations, as the recorder does, and return their final events."""
+    """Write each sequence of observations as a run, like the recorder, and return the final version of each event."""
     events: dict[int, Event] = {}
     connection = open_journal(path)
     writer = Writer(connection)
@@ -85,14 +85,14 @@ def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
 
 
 def in_memory(events: Sequence[Event], first: int = 0) -> LiveUpdate:
-    """Return the events as those of a live cluster, numbered from `first`."""
+    """Wrap events in a `LiveUpdate`, numbering them from `first`."""
     numbered = list(enumerate(events, first))
     end = first + len(events)
     return LiveUpdate(numbered, first, first, end, is_new_log=True, state=ClusterState(), now_ns=START_NS)
 
 
 def events_from(*messages: object) -> list[Event]:
-    """Return the events of messages that are received one per second. Values other than text become JSON."""
+    """Apply one message per second and return the resulting events. Non-string messages are JSON-encoded."""
     live = connection_observation(OBSERVER, 1, START_NS, ConnectionChange(Phase.LIVE))
     state, _connection_events = apply_observation(ClusterState(), live)
     events: list[Event] = []

@@ -9,7 +9,7 @@ class FakeKeyring:
     Attributes:
         saved: The secrets by service and entry name.
         threads: The names of the threads that have called it.
-        error: Raised by every call, as by a locked keyring.
+        error: If set, raised by every call to simulate a locked keyring.
         failing_writes: The kinds of entries, such as "scope", that cannot be written or deleted.
     """
 

@@ -36,20 +36,20 @@ def demo_client(gateway: EmbeddedGateway) -> DemoClient:
 
 
 def live_monitor(config: ClusterConfig) -> Monitor:
-    """Return a monitor on the real clock. It does not run yet."""
+    """Create a monitor that uses the real clock, without starting it."""
     return Monitor(config, now_ns=make_clock(), rng=random.Random(1))
 
 
 @asynccontextmanager
 async def monitoring(config: ClusterConfig) -> AsyncIterator[Monitor]:
-    """Run a monitor. If it fails, the block raises its exception."""
+    """Run a monitor in the background, propagating its exceptions to the `async with` block."""
     monitor = live_monitor(config)
     async with in_background(monitor.run(), "monitor"):
         yield monitor
 
 
 class MonitorLog:
-    """The observations and events of a monitor. `until` checks its condition after each observation."""
+    """A log of a monitor's observations and events. `until` checks its condition after each observation."""
 
     def __init__(self, monitor: Monitor) -> None:
         self.monitor = monitor
@@ -68,7 +68,7 @@ class MonitorLog:
         return sum(observation.kind is Kind.FRAME for observation in self.observations)
 
     def times_in(self, phase: Phase) -> int:
-        """Return how often a connection changed to this phase."""
+        """Return the number of transitions into `phase`."""
         return sum(
             item.kind is Kind.CONNECTION and connection_change(item).phase is phase for item in self.observations
         )

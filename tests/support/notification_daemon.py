@@ -1,4 +1,4 @@
-"""A notification service on a bus of its own, for tests: it writes down what it is asked to show."""
+"""A fake desktop notification service on a private D-Bus session bus."""
 
 import asyncio
 import shutil
@@ -18,14 +18,17 @@ from helios_system.tasks import in_background
 DBUS_DAEMON = shutil.which("dbus-daemon")
 _CONFIGURATION = """<busconfig><type>session</type><listen>unix:tmpdir=/tmp</listen><policy context="default">
 <allow send_destination="*" eavesdrop="true"/><allow eavesdrop="true"/><allow own="*"/></policy></busconfig>"""
-"""Without the folders from which it would start this machine's own services."""
+"""Bus configuration without service directories, so that the host's real services are never activated."""
 
 
 class NotificationDaemon:
-    """`shown` are the arguments of each `Notify`, with the number that was given to it; `closed` those taken back.
+    """A notification service that records the requests it receives.
 
-    badges: what was to stand at the program's icon
-    reply:  returns the replies to a call, given that call and its correct reply
+    Attributes:
+        shown: The assigned ID and the arguments of each `Notify` call.
+        closed: IDs of withdrawn notifications.
+        badges: Launcher icon badge updates.
+        reply: Hook that receives a call and its correct reply, and returns the replies to send.
     """
 
     def __init__(self, connection: DBusConnection, capabilities: list[str]) -> None:
@@ -64,7 +67,7 @@ class NotificationDaemon:
 
 @asynccontextmanager
 async def session_bus(folder: Path) -> AsyncIterator[str]:
-    """Return the address of a bus without services."""
+    """Start an empty session bus and yield its address."""
     assert DBUS_DAEMON is not None
     configuration = folder / "bus.conf"
     configuration.write_text(_CONFIGURATION)
@@ -81,7 +84,7 @@ async def session_bus(folder: Path) -> AsyncIterator[str]:
 
 @asynccontextmanager
 async def notification_daemon(address: str, *capabilities: str) -> AsyncIterator[NotificationDaemon]:
-    """Serve notifications on that bus."""
+    """Run a `NotificationDaemon` on the bus at `address`."""
     async with await open_dbus_connection(address) as connection:
         async with DBusRouter(connection) as router:
             await Proxy(message_bus, router).RequestName(NAME)

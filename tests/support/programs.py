@@ -1,4 +1,4 @@
-"""What a test does if something that it needs is not installed, and the line that says so after the run."""
+"""Skip tests whose external dependencies are missing, and summarize those dependencies after the run."""
 
 import importlib
 import os
@@ -17,7 +17,7 @@ from helios_system.compat import IS_WINDOWS
 QT: Final = "Qt's libraries"
 ROOT_RIGHTS: Final = "root"
 _SERVERS: Final = frozenset({"etcd", "NATS", "Prometheus"})
-"""What `packaging/get-servers.sh` downloads."""
+"""Servers that `packaging/get-servers.sh` downloads."""
 _PACKAGES: Final = {
     "appstreamcli": ("appstream",) * 3,
     "dbus-daemon": ("dbus-daemon", "dbus-daemon", "dbus"),
@@ -27,14 +27,15 @@ _PACKAGES: Final = {
     "systemd-analyze": ("systemd",) * 3,
     "unshare": ("util-linux",) * 3,
 }
-"""The package on Debian, Fedora and Arch, if it is not named after the program."""
+"""Debian, Fedora and Arch package names, where they differ from the program name."""
 _MISSING: Final = re.compile(r"Missing: (.+?)\. ")
 
 
 def find_server(package: str, program: str) -> str:
-    """Return the path of a program of "etcd", "nats" or "prometheus", or "" if it is not installed.
+    """Return the path to an executable from the "etcd", "nats" or "prometheus" package, or "" if it is missing.
 
-    A variable such as HELIOS_ETCD names its folder. Without it, `packaging/get-servers.sh` comes first, then PATH.
+    An environment variable such as HELIOS_ETCD overrides the directory. Otherwise, downloads from
+    `packaging/get-servers.sh` take precedence over PATH.
     """
     unpacked = Path(__file__).parents[2] / "build" / package / "usr"
     folders = os.pathsep.join([str(unpacked / "bin"), str(unpacked / "sbin"), *os.get_exec_path()])
@@ -42,24 +43,24 @@ def find_server(package: str, program: str) -> str:
 
 
 def missing(*names: str) -> str:
-    """Return the reason to skip a test that needs these programs, in the form that `skipped_line` reads."""
+    """Format a skip reason for missing programs, which `skipped_line` can parse."""
     return f"Missing: {', '.join(names)}. See CONTRIBUTING.md."
 
 
 def skip_unless_ci(reason: str) -> NoReturn:
-    """Skip the test, or the module that is being imported. In CI, fail instead: there, green must mean passed."""
+    """Skip the current test or module. In CI, fail instead, so that a green build cannot hide skipped tests."""
     if os.environ.get("CI"):
         pytest.fail(reason, pytrace=False)
     pytest.skip(reason, allow_module_level=True)
 
 
 def find_program(name: str) -> str:
-    """Return the path of a program. Without it, skip the test, or fail in CI."""
+    """Return the path to a program. If it is not installed, skip the test, or fail in CI."""
     return shutil.which(name) or skip_unless_ci(missing(name))
 
 
 def import_uvloop() -> ModuleType:
-    """Return uvloop. `make test` does not install it, so a test that calls this needs the mark `slow`."""
+    """Import uvloop. Tests that call this must be marked `slow`, because `make test` does not install it."""
     if IS_WINDOWS:
         pytest.skip("uvloop does not run on Windows")
     try:
@@ -69,24 +70,24 @@ def import_uvloop() -> ModuleType:
 
 
 needs: Final = pytest.mark.needs
-"""A mark with the names of the programs that a test cannot do without."""
+"""Marker listing the external programs that a test requires."""
 
 
 class SkipQt:
-    """For `sys.meta_path` on a system without Qt's libraries: skips each test or module that imports Qt."""
+    """A `sys.meta_path` finder that skips any test or module importing Qt, for systems without Qt's libraries."""
 
     def find_spec(self, name: str, _path: Sequence[str] | None = None, _target: object = None) -> None:
-        """Skip if `name` is a module of Qt. Leave all others to the next finder."""
+        """Skip the test if `name` is a Qt module; otherwise defer to the next finder."""
         if name.startswith("PySide6.Qt"):
             skip_unless_ci(missing(QT))
 
 
 needs_qt: Final = pytest.mark.usefixtures("qt_libraries")
-"""For a test that loads Qt only in another process."""
+"""Marker for tests that load Qt only in a subprocess."""
 
 
 def skipped_line(reasons: Iterable[str]) -> str:
-    """Return one line with all that the skipped tests lack, and how to get it; "" if they lack nothing."""
+    """Return a one-line summary of missing dependencies and how to install them, or "" if none are missing."""
     found = {name for reason in reasons for names in _MISSING.findall(reason) for name in names.split(", ")}
     if not found:
         return ""

@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 
 class Proxy:
-    """A proxy that forwards every CONNECT to `port`. `asked` has the first line of each request."""
+    """A proxy that forwards every CONNECT to `port` and records the request lines in `asked`."""
 
     def __init__(self, port: int, login: str) -> None:
         self.asked: list[str] = []

@@ -1,4 +1,4 @@
-"""Captures of real Helios clusters under faults, as observations."""
+"""Load observations captured from real Helios clusters during faults."""
 
 import json
 import lzma
@@ -27,7 +27,7 @@ _CHANGES: Final = {
 
 
 def real_fault(file_name: str) -> list[Observation]:
-    """Read a file in `fixtures/real_faults`, which has either observations or the frames of three gateways."""
+    """Load a file from `fixtures/real_faults`, containing either observations or raw frames from three gateways."""
     content = lzma.decompress((FIXTURES / "real_faults" / file_name).read_bytes())
     if file_name.endswith(".json.xz"):
         return msgspec.json.decode(content, type=list[Observation])

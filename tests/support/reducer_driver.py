@@ -1,4 +1,4 @@
-"""Plays messages of a cluster one by one, for the tests of the fold."""
+"""Feed messages to the reducer one at a time."""
 
 import json
 import math
@@ -26,11 +26,11 @@ NS = 1_000_000_000
 START_S = 1_800_000_000
 THREE = ("node1", "node2", "node3")
 STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
-"""What a gateway sends instead of a status while its node is stopped."""
+"""Error payload that a gateway sends instead of a status while its node is stopped."""
 
 
 def peer(peer_id: str, *, reachable: bool = True, errors: int = 0, p50: float = 1.0) -> dict[str, Any]:
-    """Return the part of a `latency` message about one peer."""
+    """Build one peer's entry for a `latency` message."""
     return {
         "peer_id": peer_id,
         "reachable": reachable,
@@ -46,12 +46,12 @@ def peer(peer_id: str, *, reachable: bool = True, errors: int = 0, p50: float = 
 
 
 def latency(*peers: dict[str, Any]) -> dict[str, Any]:
-    """Return the data of a `latency` message from our own gateway."""
+    """Build the `data` of a `latency` message in the Python gateway's format."""
     return {"aggregated": {}, "peers": {reported["peer_id"]: reported for reported in peers}}
 
 
 def real_data(node: str, state: str, term: int, commit: int, members: tuple[str, ...]) -> dict[str, Any]:
-    """Return the data of a Go gateway's status, without its optional parts."""
+    """Build the `data` of a Go gateway's status message, omitting optional fields."""
     is_leader = state == "Leader"
     return {
         "node": {"id": node, "state": state, "term": term},
@@ -71,9 +71,10 @@ def keep(events: list[Event], reported: Iterable[Event]) -> None:
 
 
 class ReducerDriver:
-    """Folds observations. The time passes only in `wait`. Each call returns the events that it caused.
+    """A test harness for the reducer, with a clock that `wait` advances. Input methods return the resulting events.
 
-    live: the gateways that are connected from the start
+    Args:
+        *live: Gateways that are connected from the start.
     """
 
     def __init__(self, *live: str) -> None:
@@ -86,7 +87,7 @@ class ReducerDriver:
         self.live(*live)
 
     def see(self, observation: Observation) -> tuple[Event, ...]:
-        """Fold one observation, and add its samples to the series."""
+        """Apply one observation, and add its samples to the series."""
         before = self.state
         self.state, events = apply_observation(before, observation)
         add_samples(self.series, before, self.state, observation)
@@ -95,7 +96,7 @@ class ReducerDriver:
         return events
 
     def wait(self, seconds: float) -> tuple[Event, ...]:
-        """Let time pass, with a tick per second."""
+        """Advance the clock, with one tick per second."""
         until_ns = self.now_ns + int(seconds * NS)
         events: tuple[Event, ...] = ()
         while self.now_ns + NS <= until_ns:
@@ -105,11 +106,11 @@ class ReducerDriver:
         return events
 
     def tick(self) -> tuple[Event, ...]:
-        """Fold a tick now, so that the view is up to date."""
+        """Apply a tick at the current time to bring the health status up to date."""
         return self.see(tick(self.now_ns))
 
     def live(self, *observers: str) -> tuple[Event, ...]:
-        """Open the next connection to each gateway."""
+        """Simulate a new connection to each gateway."""
         events: tuple[Event, ...] = ()
         for observer in observers:
             self.epochs[observer] = self.epochs.get(observer, 0) + 1
@@ -118,12 +119,12 @@ class ReducerDriver:
         return events
 
     def phase(self, observer: str, phase: Phase, cause: Cause = Cause.NONE, attempt: int = 0) -> tuple[Event, ...]:
-        """Enter a phase."""
+        """Change an observer's connection phase."""
         change = ConnectionChange(phase, cause, attempt=attempt)
         return self.see(connection_observation(observer, self.epochs.get(observer, 0), self.now_ns, change))
 
     def text(self, observer: str, text: str, kind: Kind = Kind.FRAME, source: str = "") -> tuple[Event, ...]:
-        """Receive a text that may not be a valid message."""
+        """Receive raw text, which need not be a valid message."""
         epoch = self.epochs.get(observer, 0)
         return self.see(Observation(observer, epoch, self.now_ns, kind, text, source))
 
@@ -164,7 +165,7 @@ class ReducerDriver:
         node: str | None = None,
         **more: Any,
     ) -> tuple[Event, ...]:
-        """Receive a status from a Go gateway (wire.md §3.1). A follower names no leader. `more` is added."""
+        """Receive a Go gateway status (wire.md §3.1), in which followers omit the leader. `more` adds fields."""
         timestamp = more.pop("timestamp", None)
         reported = real_data(node or observer, state, term, commit, members) | more
         stamp = {} if timestamp is None else {"timestamp": timestamp}
@@ -193,7 +194,7 @@ class ReducerDriver:
         return events
 
     def beat_with_contacts(self, leader: str = "node1", term: int = 1, but: tuple[str, ...] = ()) -> None:
-        """Receive a status from every member except those in `but`, and when each of them last responded."""
+        """Call `beat`, then receive the leader's latency report with each peer's last contact time."""
         self.beat(leader, term, but=but)
         others = [
             peer(node) | {"last_contact_unix": 0 if node in but else self.now_ns // NS}
@@ -218,7 +219,7 @@ class ReducerDriver:
 
 
 def types(events: tuple[Event, ...] | list[Event]) -> list[str]:
-    """Return the types of events, without those of status messages."""
+    """Return the event types, excluding status messages."""
     return [event.type for event in events if event.type not in ("status", "status_update")]
 
 
@@ -230,7 +231,7 @@ def three_live() -> ReducerDriver:
 
 
 def captured(path: Path) -> list[Observation]:
-    """Return the observations of a captured scenario, with one address per gateway, and with ticks."""
+    """Load a captured scenario as observations, giving each gateway its own address and adding ticks."""
     seen: list[Observation] = []
     open_ones: set[str] = set()
     for line in path.read_text("utf-8").splitlines():
@@ -255,7 +256,7 @@ def captured(path: Path) -> list[Observation]:
 
 
 def played(path: Path, until_s: float = math.inf) -> ReducerDriver:
-    """Return a driver that has folded a captured scenario, up to this second."""
+    """Return a driver that has replayed the first `until_s` seconds of a captured scenario."""
     driver = ReducerDriver()
     for observation in captured(path):
         if observation.received_ns <= (START_S + until_s) * NS:

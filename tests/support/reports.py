@@ -1,4 +1,4 @@
-"""Writes recordings and their reports, and parses the reports as a browser does."""
+"""Write recordings, generate HTML reports from them, and parse the reports."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -25,7 +25,7 @@ _EMPTY = frozenset({"meta", "br", "link", "img", "input", "hr"})
 
 
 def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | None = None) -> Path:
-    """Write one session per sequence of observations, as the recorder does."""
+    """Write each sequence of observations as a run, like the recorder."""
     connection = create_recording(path)
     writer = Writer(connection)
     writer.describe(ABOUT if about is None else about)
@@ -46,7 +46,7 @@ def real_recording(folder: Path, name: str) -> Path:
 def record_with_a_hole(
     path: Path, before: Sequence[Observation], lost: Sequence[Observation], after: Sequence[Observation]
 ) -> Path:
-    """Write one session without the `lost` observations, and with a checkpoint after the first one that follows."""
+    """Write a run with a gap in place of `lost`, and a checkpoint after the first observation following the gap."""
     connection = create_recording(path)
     writer = Writer(connection)
     writer.describe(ABOUT)
@@ -65,7 +65,7 @@ def record_with_a_hole(
 
 
 def apply_to(writer: Writer, picture: ClusterProjection, seen: Sequence[Observation]) -> None:
-    """Process and write the observations, with regular checkpoints."""
+    """Apply observations to a projection and write them, with periodic checkpoints."""
     kept: Versions = {}
     waiting: list[Item] = []
     for number, observation in enumerate(seen, start=1):
@@ -81,7 +81,7 @@ def apply_to(writer: Writer, picture: ClusterProjection, seen: Sequence[Observat
 
 @dataclass
 class Element:
-    """An element of a page. `parts` has its texts and child elements."""
+    """An HTML element. `parts` contains its text nodes and child elements."""
 
     tag: str
     attributes: dict[str, str]
@@ -89,7 +89,7 @@ class Element:
 
     @property
     def text(self) -> str:
-        """The visible text, with single spaces."""
+        """The text content, with whitespace collapsed."""
         return " ".join("".join(self._texts()).split())
 
     def all(self, tag: str = "", **attributes: str) -> list["Element"]:
@@ -130,7 +130,7 @@ class Element:
 
 
 class _Reader(HTMLParser):
-    """Fails if an element is not closed."""
+    """A strict HTML parser that fails on unclosed elements."""
 
     def __init__(self) -> None:
         super().__init__(convert_charrefs=True)
@@ -159,7 +159,7 @@ class _Reader(HTMLParser):
 
 
 def read_page(text: str) -> Element:
-    """Parse a page. Fails if an element is not closed."""
+    """Parse HTML into an element tree, failing on unclosed elements."""
     reader = _Reader()
     reader.feed(text)
     reader.close()
@@ -174,7 +174,7 @@ def report(
     until_ns: int | None = None,
     **options: Any,
 ) -> Element:
-    """Write the report of a recording, by default in UTC, and parse it."""
+    """Generate and parse a recording's report. The time zone defaults to UTC."""
     path = recording.with_suffix(".html")
     arguments: dict[str, Any] = {
         "zone": UTC,
@@ -190,14 +190,14 @@ def section(page: Element, heading: str) -> Element:
 
 
 def opening(page: Element) -> dict[str, str]:
-    """Return the `Title`, and the paragraphs below it by their labels."""
+    """Return the report's summary paragraphs by label, with the main heading under `Title`."""
     summary = page.one("dl", class_="opening")
     paragraphs = zip(summary.all("dt"), summary.all("dd"), strict=True)
     return {"Title": page.one("h1").text} | {label.text: paragraph.text for label, paragraph in paragraphs}
 
 
 def sentences(page: Element) -> list[str]:
-    """Return the rows of *What happened*: time and sentence, and then end and duration if there are any."""
+    """Return the "What happened" rows as text: time and description, then end time and duration if present."""
     rows = [row.all("td") for table in page.all("table", class_="happened") for row in table.all("tr")[1:]]
     texts = ([cell.text for cell in row] for row in rows)
     return [" · ".join(filter(None, (f"{at} {text}", *rest))) for at, _sign, text, *rest in texts]

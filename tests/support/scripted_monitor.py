@@ -1,4 +1,4 @@
-"""Monitors that receive scripted observations instead of connecting to a network, and the output of commands."""
+"""Test doubles for CLI tests: monitors that replay scripted observations, and a fake output stream."""
 
 import asyncio
 import io
@@ -41,26 +41,26 @@ class OutputStream(io.StringIO):
 
     @property
     def encoding(self) -> str:  # type: ignore[override]  # `io.StringIO` has none
-        """The encoding of the stream that this one replaces."""
+        """The simulated encoding."""
         return self._encoding
 
     def isatty(self) -> bool:
-        """Return what the test has chosen."""
+        """Return whether the stream simulates a terminal."""
         return self._is_terminal
 
     def write(self, text: str) -> int:
-        """Write the text, or raise the error."""
+        """Write the text, or raise `OSError` if `breaks_with` was given."""
         if self._breaks_with is not None:
             raise OSError(self._breaks_with, os.strerror(self._breaks_with))
         return super().write(text)
 
     def fileno(self) -> int:
-        """Raise OSError: there is no file."""
+        """Raise `OSError`, since the stream has no file descriptor."""
         raise OSError("no descriptor")
 
 
 class ScriptedMonitor(Monitor):
-    """Receives each observation of `script` in its own turn of the loop, then waits until it is cancelled."""
+    """A monitor that replays `script` instead of connecting to a server."""
 
     def __init__(
         self,
@@ -77,7 +77,7 @@ class ScriptedMonitor(Monitor):
         self.has_played = asyncio.Event()
 
     async def run(self) -> None:
-        """Receive the script."""
+        """Apply one observation per event loop iteration, then wait until cancelled."""
         for observation in self._script:
             self.apply(observation)
             await asyncio.sleep(0)
@@ -88,18 +88,18 @@ class ScriptedMonitor(Monitor):
 def monitor_of(
     *script: Observation | str, topics: frozenset[Topic] = ALL_TOPICS, gateways: str = OBSERVER
 ) -> ScriptedMonitor:
-    """Create a monitor from observations, or from the texts of frames."""
+    """Create a scripted monitor from observations or raw frames."""
     return ScriptedMonitor(script, topics, gateways)
 
 
 class ScriptedCluster(LiveCluster):
-    """A cluster whose monitor is scripted. `monitor` is the one that was created last."""
+    """A cluster with scripted monitors. `monitor` is the most recently created instance."""
 
     monitor: ScriptedMonitor
 
 
 def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> ScriptedCluster:
-    """Create a cluster to record from observations, or from the texts of frames."""
+    """Create a recordable cluster from observations or raw frames."""
 
     def make_monitor(appender: JournalAppender | None) -> Monitor:
         monitor = ScriptedMonitor(script, ALL_TOPICS, gateways, appender)
@@ -112,5 +112,5 @@ def cluster_of(*script: Observation | str, gateways: str = OBSERVER) -> Scripted
 
 
 def phase(entered: Phase, cause: Cause = Cause.NONE, detail: str = "", observer: str = OBSERVER) -> Observation:
-    """Return the observation of a connection that enters a phase."""
+    """Build an observation of a connection phase change."""
     return connection_observation(observer, 1, START_NS, ConnectionChange(entered, cause, detail))

@@ -1,4 +1,4 @@
-"""A `ReducerDriver` with one gateway that follows the guide."""
+"""A `ReducerDriver` fed with the example messages from the Helios protocol docs."""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ GATEWAY = "gateway:8080"
 
 
 class Guide(ReducerDriver):
-    """A driver to which node1 sends the guide's status every 5 s."""
+    """A driver that receives the documented example status from node1 every 5 s."""
 
     def __init__(self, **fields: Any) -> None:
         super().__init__()
@@ -20,7 +20,7 @@ class Guide(ReducerDriver):
         self.run(10)
 
     def run(self, seconds: int) -> None:
-        """Let time pass, with a write before each status."""
+        """Advance the clock, incrementing the commit index before each status."""
         for _period in range(seconds // 5):
             index = self.data["commit_index"] + 1
             self.data |= {"commit_index": index, "last_applied": index}
@@ -28,7 +28,7 @@ class Guide(ReducerDriver):
             self.wait(5)
 
     def latency(self, rpc: str, stat: Stat) -> Series:
-        """Return a line of a latency graph."""
+        """Return the latency series for an RPC type and statistic."""
         series = self.series.get(SeriesKey("rpc_range", rpc, stat))
         assert series is not None
         return series

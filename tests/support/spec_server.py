@@ -1,4 +1,4 @@
-"""A gateway that knows only the WebSocket guide. It shares no code with ours, and pushes what a test gives it."""
+"""A minimal gateway written from the Helios protocol docs alone. It shares no code with the real gateway."""
 
 import asyncio
 import json
@@ -38,7 +38,7 @@ EXAMPLES: Final[dict[str, dict[str, Any]]] = {
     "peer_change": {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"},
     "state_change": {"old_state": "Follower", "new_state": "Leader", "term": 6},
 }
-"""The `data` of the guide's examples."""
+"""The `data` of each example message in the protocol docs, by message type."""
 
 
 def message_text(message_type: str, data: object, indent: int | None = None) -> str:
@@ -47,15 +47,16 @@ def message_text(message_type: str, data: object, indent: int | None = None) -> 
 
 
 class SpecServer:
-    """Sends the status to each new socket and then regularly, and nothing else by itself.
+    """A server that sends a status on connect and then periodically. Use `push` to send other messages.
 
-    status:        its `data`
-    expires_s:     the `exp` of the tokens that it issues, in seconds since the epoch; None for opaque tokens
-    sockets:       the open ones, by their token
-    subscriptions: the `data` of each `subscribe`, with the token of its socket
-    login:         the username and the password that it accepts
-    has_login:     False for a server without any authentication
-    is_running:    False between `stop` and the next start
+    Attributes:
+        status: The `data` of status messages.
+        expires_s: The `exp` claim of issued tokens, in seconds since the epoch, or None for opaque tokens.
+        sockets: Open WebSockets, by token.
+        subscriptions: The token and `data` of each `subscribe` message received.
+        login: The accepted username and password.
+        has_login: Whether authentication is enabled.
+        is_running: Whether new WebSockets are accepted. Cleared by `stop`.
     """
 
     def __init__(self) -> None:
@@ -70,7 +71,7 @@ class SpecServer:
         self.is_running = True
 
     async def push(self, message_type: str, data: object) -> None:
-        """Send a message to all open sockets, unless its type is turned off."""
+        """Send a message to all open sockets, unless the latest subscription excludes its type."""
         wanted = self.subscriptions[-1][1] if self.subscriptions else {}
         if wanted.get(message_type, wanted.get(f"{message_type}s", True)):
             await self.send(message_text(message_type, data))
@@ -86,7 +87,7 @@ class SpecServer:
         await asyncio.gather(*(socket.close() for socket in self.sockets.values()))
 
     async def repeat_status(self) -> None:
-        """Send the status until cancelled. The guide's period of 5 s would leave a busy machine little room."""
+        """Send the status every second until cancelled. The documented 5 s leaves too little slack under load."""
         while True:
             await asyncio.sleep(1)
             await self.push("status", self.status)
@@ -109,7 +110,7 @@ class SpecServer:
         if self.has_login and token not in self.tokens:
             raise web.HTTPUnauthorized
         offered = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
-        socket = web.WebSocketResponse(protocols=offered[:1])  # as `ws` of Node.js does
+        socket = web.WebSocketResponse(protocols=offered[:1])  # like the Node.js `ws` library
         await socket.prepare(request)
         self.sockets[token] = socket
         try:
@@ -128,7 +129,7 @@ class SpecServer:
 
 @asynccontextmanager
 async def spec_server(*proxies: Middleware, tls: ssl.SSLContext | None = None) -> AsyncIterator[SpecServer]:
-    """Serve on a free port of this machine. `proxies` see each request first."""
+    """Run a `SpecServer` on a free local port. `proxies` are middlewares that see each request first."""
     guide = SpecServer()
     app = web.Application(middlewares=proxies)
     app.add_routes([web.post("/api/auth/login", guide.log_in), web.get("/ws/cluster", guide.stream)])

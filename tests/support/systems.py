@@ -1,4 +1,4 @@
-"""What tests have to know about Windows and macOS: the marks for what they lack, and where they keep a user's files."""
+"""Platform differences: skip markers for Windows and macOS, and environment variables for user directories."""
 
 import os
 import stat
@@ -22,16 +22,16 @@ linux_proc: Final = pytest.mark.skipif(sys.platform != "linux", reason="only Lin
 linux_systemd: Final = pytest.mark.skipif(sys.platform != "linux", reason="only Linux has systemd")
 
 NO_SUCH_FILE: Final = "No such file|cannot find the|not found" if IS_WINDOWS else "No such file"
-"""A pattern: the C library, Windows and Wine each have their own text."""
+"""Regex for "file not found" errors, whose wording differs between libc, Windows and Wine."""
 HOME: Final = "USERPROFILE" if IS_WINDOWS else "HOME"
 CONFIG_HOME, DATA_HOME, STATE_HOME = (
     "WIN_PD_OVERRIDE_LOCAL_APPDATA" if IS_WINDOWS else f"XDG_{kind}_HOME" for kind in ("CONFIG", "DATA", "STATE")
 )
-"""The variables that platformdirs reads."""
+"""Environment variables that platformdirs reads."""
 
 
 def bare_environment(home: Path) -> dict[str, str]:
-    """Return the few variables that a program needs, for a user with this home folder."""
+    """Return a minimal subprocess environment with the given home directory."""
     if IS_WINDOWS:
         kept = {name: os.environ[name] for name in ("PATH", "SYSTEMROOT", "TEMP")}
         return {HOME: str(home), DATA_HOME: str(home), **kept}
@@ -39,6 +39,6 @@ def bare_environment(home: Path) -> dict[str, str]:
 
 
 def assert_mode(path: Path, mode: int) -> None:
-    """Check the permissions of a file. On Windows, which has none of this kind, it only has to exist."""
+    """Assert a file's POSIX permissions. On Windows, only check that the file exists."""
     found = stat.S_IMODE(path.stat().st_mode)
     assert IS_WINDOWS or found == mode, f"{path} has the mode {found:o}"

@@ -1,4 +1,4 @@
-"""Many tests assert only by waiting, so a wait for a false condition must fail."""
+"""Tests for the wait helpers. Many tests use them as assertions, so a false condition must time out."""
 
 import asyncio
 from functools import partial

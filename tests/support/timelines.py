@@ -1,4 +1,4 @@
-"""The timeline of the same observations from memory, from a journal, and from both."""
+"""Build timelines from observations, backed by memory, a journal or both."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
@@ -21,7 +21,7 @@ from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timel
 def followed(
     observations: Sequence[Observation], reader: JournalReader | None = None, *, every: int = 1, capacity: int = 50_000
 ) -> Timeline:
-    """Return a timeline that was updated after every so many observations, from a log with this capacity."""
+    """Return a live timeline, updated once per `every` observations from an event log of the given capacity."""
     state = ClusterState(now_ns=observations[0].received_ns - 1)
     projection = ClusterProjection(state, EventLog(capacity, start=1), SeriesStore())
     timeline = Timeline(reader)
@@ -35,7 +35,7 @@ def followed(
 
 @contextmanager
 def journal_of(observations: Sequence[Observation], path: Path) -> Iterator[JournalReader]:
-    """Yield a journal with one run that was never ended, and with the numbers of `followed`."""
+    """Yield a reader for a journal with one unfinished run. Its event IDs match those from `followed`."""
     began_ns = observations[0].received_ns - 1
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
@@ -49,7 +49,7 @@ def journal_of(observations: Sequence[Observation], path: Path) -> Iterator[Jour
 
 @contextmanager
 def recorded(observations: Sequence[Observation], path: Path) -> Iterator[Timeline]:
-    """Yield the timeline of a recording."""
+    """Record the observations to `path` and yield the recording's timeline."""
     with journal_of(observations, path) as reader:
         yield read_timeline(reader)
 

@@ -1,4 +1,4 @@
-"""Forged tokens."""
+"""Forged JWTs for authentication tests."""
 
 import base64
 import hmac
@@ -7,13 +7,13 @@ from typing import Any
 
 
 def encoded(part: Any) -> str:
-    """Encode bytes, or any other value as JSON, as a part of a JWT."""
+    """Encode a JWT segment. Values other than bytes are JSON-encoded first."""
     data = part if isinstance(part, bytes) else json.dumps(part).encode()
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
 def decoded(part: str) -> dict[str, Any]:
-    """Return the content of a part of a JWT."""
+    """Decode a JWT's header or payload segment."""
     result: dict[str, Any] = json.loads(base64.urlsafe_b64decode(part + "=" * (-len(part) % 4)))
     return result
 
@@ -25,7 +25,7 @@ def signed(head: dict[str, Any], claims: dict[str, Any], key: bytes = b"secret",
 
 
 def forgeries(token: str) -> dict[str, str]:
-    """Return invalid tokens that are made from a valid one, by the name of the attack."""
+    """Return invalid variants of a valid token, keyed by attack name."""
     first, second, third = token.split(".")
     head = decoded(first)
     claims = decoded(second)

@@ -25,7 +25,7 @@ class _SkippingSelector(selectors.DefaultSelector):
 
 
 class VirtualTimeLoop(asyncio.SelectorEventLoop):
-    """Advances its clock to the next timer whenever no socket is ready."""
+    """An event loop that advances its clock to the next timer whenever no socket is ready."""
 
     def __init__(self) -> None:
         self._clock = _SkippingSelector()
@@ -36,7 +36,7 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         return self._clock.now_s
 
     def run_in_executor(self, executor: Any, func: Callable[[*Ts], T], *args: *Ts) -> asyncio.Future[T]:
-        """Call the function in this thread, because the clock would run on while another thread works."""
+        """Run the function on the loop's thread, since the clock would skip ahead while waiting for a worker."""
 
         async def call() -> T:
             return func(*args)

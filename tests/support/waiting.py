@@ -1,4 +1,4 @@
-"""Waiting for a condition. The time limit only ends a test that has failed, so it suits a busy machine too."""
+"""Wait for conditions. Only failing tests reach the timeout, so it is generous enough for a busy machine."""
 
 import asyncio
 import inspect
@@ -13,9 +13,14 @@ DEADLINE_S: Final = 180.0
 
 
 async def until(condition: Callable[[], object], changed: asyncio.Event | None = None) -> None:
-    """Wait until the result of the condition, which may be awaitable, is true. Raise `TimeoutError` after `DEADLINE_S`.
+    """Wait until a condition is true.
 
-    The condition is checked whenever `changed` is set, so a short-lived state is not missed. Without it, it is polled.
+    Args:
+        condition: A synchronous or asynchronous predicate.
+        changed: If given, check whenever this event is set instead of polling, so that transient states are not missed.
+
+    Raises:
+        TimeoutError: The condition is still false after `DEADLINE_S`.
     """
     start_s = time.monotonic()
     try:
@@ -33,7 +38,7 @@ async def until(condition: Callable[[], object], changed: asyncio.Event | None =
 
 
 async def until_state(monitor: Monitor, condition: Callable[[ClusterState], bool]) -> None:
-    """Wait until the condition is true of the monitor's state, now or right after any observation."""
+    """Wait until the monitor's state satisfies `condition`, checking immediately and after each observation."""
     reached = asyncio.Event()
 
     def check(*_arguments: object) -> None:
@@ -58,7 +63,7 @@ def wait_until(condition: Callable[[], bool]) -> None:
 
 
 def _pause_s(start_s: float) -> float:
-    # A long wait is for another process, which needs the processor more.
+    # Back off: a long wait means that another process is working and needs the CPU.
     return min(max((time.monotonic() - start_s) / 50, 0.005), 0.05)
 
 

@@ -1,4 +1,4 @@
-"""The main window, for tests that need no running application."""
+"""Create a main window backed by a `FakeHost`."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

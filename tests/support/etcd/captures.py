@@ -1,4 +1,4 @@
-"""Plays captured responses of a real etcd cluster. What was done to it, and when, is in the captures."""
+"""Replay responses captured from a real etcd cluster. Each capture also lists the injected faults and their times."""
 
 import json
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ START_NS = 1_800_000_000 * NS
 
 
 def observations(name: str) -> Iterator[Observation]:
-    """Yield what a session for each member has observed, with a tick per second."""
+    """Yield a capture's observations for all members, with one tick per second."""
     last_tick = 0
     for line in (CAPTURES / f"{name}.jsonl").read_text("utf-8").splitlines():
         record = json.loads(line)
@@ -39,5 +39,5 @@ def played(name: str) -> Iterator[tuple[float, ClusterState, tuple[Event, ...]]]
 
 
 def state_at(name: str, at_s: float) -> ClusterState:
-    """Return the state at that time."""
+    """Return the cluster state `at_s` seconds into a capture."""
     return [state for t, state, _events in played(name) if t <= at_s][-1]

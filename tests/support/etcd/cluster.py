@@ -1,4 +1,4 @@
-"""A real etcd cluster on loopback, in which tests cause faults."""
+"""A real etcd cluster on the loopback interface, with fault injection."""
 
 import asyncio
 import base64
@@ -28,23 +28,24 @@ from tests.support.waiting import until
 
 ETCD: Final = find_server("etcd", "etcd")
 HOSTS: Final = ("127.0.0.1", "127.0.0.2", "127.0.0.3")
-"""The certificates are valid for these."""
+"""Addresses that the test certificates are valid for."""
 
 _FIRST_PORT: Final = 10_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:])
 _ports: Final = iter(random.SystemRandom().sample(range(_FIRST_PORT, _FIRST_PORT + 1_000), 1_000))
-"""Each is used once, and only by this process. They are below those that systems give to outgoing connections, which
-could take that of a stopped member.
+"""This worker's pool of single-use ports.
+
+They are below the ephemeral range, so an outgoing connection cannot take a stopped member's port.
 """
 _ENVIRONMENT: Final = {name: value for name, value in os.environ.items() if not name.startswith("ETCD_")}
 _EMPTY: Final[Mapping[str, Any]] = MappingProxyType({})
 
 
 class EtcdError(Exception):
-    """A member refused a request. The text is its own."""
+    """An error response from etcd, with the server's message."""
 
 
 def free_port() -> int:
-    """Return a port that no process uses."""
+    """Return an unused port."""
     for port in _ports:
         with socket.socket() as probe:
             try:
@@ -57,7 +58,7 @@ def free_port() -> int:
 
 @dataclass(frozen=True)
 class Certificates:
-    """Paths of PEM files: the CA, the certificate of the members, and that of a client."""
+    """Paths to the PEM files for the CA, the servers and a client."""
 
     ca: Path
     server: Path
@@ -67,12 +68,12 @@ class Certificates:
 
 
 def create_certificates(folder: Path) -> Certificates:
-    """Write the certificates of a new CA into a folder."""
+    """Create a CA, issue server and client certificates, and write them to `folder`."""
     authority = trustme.CA()
     paths = {name: folder / f"{name}.pem" for name in ("ca", "server", "server_key", "client", "client_key")}
     authority.cert_pem.write_to_path(paths["ca"])
     for name in ("server", "client"):
-        # Without a common name, which etcd would take for the name of a user.
+        # Omit the common name, which etcd would treat as a username.
         issued = authority.issue_cert(*HOSTS)
         issued.cert_chain_pems[0].write_to_path(paths[name])
         issued.private_key_pem.write_to_path(paths[f"{name}_key"])
@@ -81,7 +82,7 @@ def create_certificates(folder: Path) -> Certificates:
 
 @dataclass
 class EtcdMember:
-    """One etcd process. Its log contains all its starts, and the signals that the test sent."""
+    """An etcd process. Its log spans restarts and includes the signals sent by the test."""
 
     name: str
     folder: Path
@@ -92,33 +93,33 @@ class EtcdMember:
     """The port of the proxy, which forwards to `own_peer_port` (see `PeerNetwork`)."""
     own_peer_port: int = field(default_factory=free_port)
     host: str = HOSTS[0]
-    """Where it listens for clients."""
+    """Address to listen on for client connections."""
     _process: subprocess.Popen[bytes] | None = None
     _strace: subprocess.Popen[str] | None = None
     _is_frozen: bool = False
 
     @property
     def url(self) -> str:
-        """The address for clients."""
+        """The client URL."""
         return f"{'https' if self.certificates else 'http'}://{self.host}:{self.port}"
 
     @property
     def peer_url(self) -> str:
-        """The address for the other members."""
+        """The peer URL advertised to other members."""
         return f"http://127.0.0.1:{self.peer_port}"
 
     @property
     def log(self) -> Path:
-        """The file with the lines that the member wrote, in JSON."""
+        """Path to the member's JSON log."""
         return self.folder / f"{self.name}.log"
 
     @property
     def is_running(self) -> bool:
-        """Whether the process exists. A frozen one does."""
+        """Whether the process is alive, even if frozen."""
         return self._process is not None and self._process.poll() is None
 
     def start(self, cluster: str, state: str = "existing") -> None:
-        """Start the process. `cluster` lists the members, as etcd's option `--initial-cluster` does."""
+        """Start the process, passing `cluster` as `--initial-cluster`."""
         command = [ETCD, f"--name={self.name}", f"--data-dir={self._data}", *self.options]
         command += [f"--listen-client-urls={self.url}", f"--advertise-client-urls={self.url}"]
         command += [f"--listen-peer-urls=http://127.0.0.1:{self.own_peer_port}"]
@@ -133,26 +134,30 @@ class EtcdMember:
             self._process = subprocess.Popen(command, env=_ENVIRONMENT, stdout=log, stderr=log)
 
     def kill(self) -> None:
-        """End the process without a warning."""
+        """Kill the process with SIGKILL and wait for it to exit."""
         self._send(signal.SIGKILL)
         if self._process is not None:
             self._process.wait()
         self.repair()
 
     def freeze(self) -> None:
-        """Stop the process from running until `repair`."""
+        """Suspend the process with SIGSTOP until `repair` is called."""
         self._send(signal.SIGSTOP)
         self._is_frozen = True
 
     async def slow_disk(self, delay_s: float, call: str = "fdatasync") -> None:
-        """Delay each such system call until `repair`. Raises `OSError` if strace is missing or not permitted."""
+        """Delay every `call` syscall until `repair` is called.
+
+        Raises:
+            OSError: strace is missing or is not permitted to attach.
+        """
         strace = self._strace = self._inject(call, f"delay_exit={delay_s * 1_000_000:.0f}")
         await until(lambda: self._is_traced_by(strace) or strace.poll() is not None)
         if strace.poll() is not None:
             raise OSError(strace.communicate()[1].strip())
 
     def repair(self) -> None:
-        """End `freeze` and `slow_disk`."""
+        """Undo `freeze` and `slow_disk`."""
         if self._is_frozen:
             self._send(signal.SIGCONT)
             self._is_frozen = False
@@ -162,7 +167,7 @@ class EtcdMember:
             self._strace = None
 
     def erase_disk(self) -> None:
-        """Delete the data of a member that does not run."""
+        """Delete the data directory. The member must be stopped."""
         shutil.rmtree(self._data)
 
     def _inject(self, call: str, fault: str) -> subprocess.Popen[str]:
@@ -174,7 +179,7 @@ class EtcdMember:
 
     @property
     def pid(self) -> int:
-        """The id of the process; 0 before its first start."""
+        """The process ID, or 0 before the first start."""
         return 0 if self._process is None else self._process.pid
 
     @property
@@ -195,9 +200,11 @@ class EtcdMember:
 
 
 class Cluster:
-    """The members by name, and what a test does to them. Start it with `start`, and end it with `close`.
+    """A cluster of etcd processes. Call `start` before use and `close` afterwards.
 
-    token: what requests must contain once users are enabled
+    Attributes:
+        members: Members by name.
+        token: Auth token sent with requests after `enable_users`.
     """
 
     def __init__(
@@ -216,7 +223,7 @@ class Cluster:
             self.members[member.name] = member
 
     async def start(self, *, has_proxies: bool = True) -> None:
-        """Start all members, and wait until they have a leader. Without proxies, nothing can be delayed or dropped."""
+        """Start all members and wait for a leader. Network faults require `has_proxies`."""
         for member in self.members.values():
             if has_proxies:
                 await self._network.add(member.peer_port, member.own_peer_port)
@@ -226,13 +233,13 @@ class Cluster:
         await self.wait_for_leader()
 
     async def close(self) -> None:
-        """End all processes."""
+        """Kill all members and close their proxies."""
         for member in self.members.values():
             member.kill()
         await self._network.close()
 
     async def repair(self) -> None:
-        """End all faults, start the members that do not run, and wait until all have a leader."""
+        """Clear all faults, restart stopped members, and wait until every member has a leader."""
         self._network.repair()
         for member in self.members.values():
             member.repair()
@@ -247,21 +254,24 @@ class Cluster:
         await until(is_repaired)
 
     def delay_sent(self, member: EtcdMember, delay_s: float) -> None:
-        """Delay what a member sends to the others, or drop it if the delay is `DROPPED`, until `repair`."""
+        """Delay a member's outgoing peer traffic until `repair` is called. Pass `DROPPED` to block it."""
         self._network.delay([member.peer_port], self._peer_ports(member), delay_s)
 
     def delay_received(self, member: EtcdMember, delay_s: float) -> None:
-        """Delay what a member receives from the others, or drop it if the delay is `DROPPED`, until `repair`."""
+        """Delay a member's incoming peer traffic until `repair` is called. Pass `DROPPED` to block it."""
         self._network.delay(self._peer_ports(member), [member.peer_port], delay_s)
 
     def restart(self, member: EtcdMember) -> None:
-        """Start a member again, with the data that it has."""
+        """Start a stopped member with its existing data."""
         member.start(self._initial_cluster)
 
     async def call(self, path: str, body: Mapping[str, Any] = _EMPTY, member: EtcdMember | None = None) -> Any:
-        """Send a request of etcd's JSON API to a member, by default to a voter that has a leader; return the answer.
+        """Call etcd's JSON API on `member` (by default, any voter with a leader) and return the response.
 
-        Raises `EtcdError` if the member refuses it, and `aiohttp.ClientError` or `TimeoutError` if none responds.
+        Raises:
+            EtcdError: The member rejected the request.
+            aiohttp.ClientError: The connection failed.
+            TimeoutError: The member did not respond.
         """
         if member is None:
             member = await self._wait_for_member(
@@ -278,7 +288,7 @@ class Cluster:
             return answer
 
     async def status(self, member: EtcdMember) -> Mapping[str, Any] | None:
-        """Return what the member says about itself; None if it does not respond."""
+        """Return the member's status, or None if it does not respond within a second."""
         try:
             async with asyncio.timeout(1):
                 status: Mapping[str, Any] = await self.call("maintenance/status", member=member)
@@ -287,7 +297,7 @@ class Cluster:
         return status
 
     async def wait_for_leader(self, *others: EtcdMember) -> EtcdMember:
-        """Wait until a member is leader, except these, and return it."""
+        """Wait for a leader that is not in `others`, and return it."""
         names = [name for name, member in self.members.items() if member not in others]
         return await self._wait_for_member(lambda status: status.get("leader") == status["header"]["member_id"], names)
 
@@ -300,12 +310,12 @@ class Cluster:
         await self.call("maintenance/transfer-leadership", {"targetID": await self.member_id(target)}, leader)
 
     async def member_id(self, member: EtcdMember) -> str:
-        """Return the id of a member, as the JSON API expects it."""
+        """Return a member's ID in the format that the JSON API expects."""
         listed = (await self.call("cluster/member/list"))["members"]
         return next(str(item["ID"]) for item in listed if member.peer_url in item["peerURLs"])
 
     async def add_learner(self, name: str, replaced: EtcdMember | None = None) -> EtcdMember:
-        """Add a learner, with a new address or that of a removed member, and return it. `restart` starts it."""
+        """Add and return a learner, reusing the address of `replaced` if given. Call `restart` to start it."""
         learner = EtcdMember(name, self._folder) if replaced is None else replace(replaced, name=name)
         if replaced is None:
             await self._network.add(learner.peer_port, learner.own_peer_port)
@@ -314,7 +324,7 @@ class Cluster:
         return learner
 
     async def promote(self, learner: EtcdMember) -> None:
-        """Make a learner a voter, as soon as it has caught up."""
+        """Promote a learner to voter, retrying until it has caught up."""
         learner_id = await self.member_id(learner)
 
         async def is_promoted() -> bool:
@@ -329,39 +339,39 @@ class Cluster:
         await until(is_promoted)
 
     async def remove_member(self, member: EtcdMember) -> None:
-        """Remove a member from the cluster. Its process exits by itself."""
-        # The member itself can stop before it responds.
+        """Remove a member from the cluster and wait for its process to exit."""
+        # Ask another member, since the one being removed may exit before it responds.
         other = next(item for item in self.members.values() if item is not member and item.is_running)
         await self.call("cluster/member/remove", {"ID": await self.member_id(member)}, other)
         await until(lambda: not member.is_running)
         del self.members[member.name]
 
     async def write(self, size: int = 1) -> None:
-        """Write a value of so many bytes."""
+        """Write a value of `size` bytes."""
         await self.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(bytes(size)).decode()})
 
     async def fill_quota(self) -> None:
-        """Write until the database is full (see `--quota-backend-bytes`), which raises the alarm NOSPACE."""
+        """Write until the database is full (see `--quota-backend-bytes`), which raises the NOSPACE alarm."""
         while True:
             try:
                 await self.write(500_000)
             except EtcdError as error:
-                if "space exceeded" in str(error):  # not an election
+                if "space exceeded" in str(error):  # retry on other errors, such as during an election
                     return
 
     async def defragment(self, member: EtcdMember) -> None:
-        """Shrink the database file of a member, which does not respond meanwhile."""
+        """Defragment a member's database. The member is unresponsive until this completes."""
         await self.call("maintenance/defragment", member=member)
 
     async def free_quota(self) -> None:
-        """Make room after `fill_quota`, as etcd's documentation says: compact, defragment, disarm the alarm."""
+        """Undo `fill_quota` with etcd's documented procedure: compact, defragment and disarm the alarm."""
         revision = (await self.call("kv/range", {"key": "Zm9v", "limit": 1}))["header"]["revision"]
         await self.call("kv/compaction", {"revision": revision, "physical": True})
         for member in self.members.values():
             await self.defragment(member)
 
         async def has_no_alarm() -> bool:
-            # Each member can raise its own, also later.
+            # Each member may raise its own alarm, possibly after a delay.
             alarms = (await self.call("maintenance/alarm")).get("alarms", ())
             for alarm in alarms:
                 await self.call("maintenance/alarm", {"action": "DEACTIVATE", **alarm})
@@ -370,7 +380,7 @@ class Cluster:
         await until(has_no_alarm)
 
     async def enable_users(self, password: str) -> None:
-        """Create the user `root`, and require a login from now on."""
+        """Create the `root` user, enable authentication and log in."""
         await self.call("auth/user/add", {"name": "root", "password": password})
         await self.call("auth/user/grant", {"user": "root", "role": "root"})
         member = await self.wait_for_leader()
@@ -379,7 +389,7 @@ class Cluster:
         self.token = login["token"]
 
     def read_truth(self) -> list[LoggedTruth]:
-        """Return what was true when, from the logs of all members."""
+        """Reconstruct the ground truth over time from all members' logs."""
         return parse_logs({path.stem: path.read_text("utf-8").splitlines() for path in self._folder.glob("*.log")})
 
     def _peer_ports(self, member: EtcdMember) -> list[int]:

@@ -1,4 +1,4 @@
-"""An etcd cluster whose responses a test sets. They pass through the real reader and the fold."""
+"""A fake etcd cluster whose scripted responses are processed by the real reader and reducer."""
 
 import json
 from dataclasses import dataclass, field
@@ -30,18 +30,21 @@ _LINK_BYTES_PER_S = 36
 
 @dataclass
 class Member:
-    """How a member behaves. Counts are per scrape, which is every two seconds.
+    """Configurable behaviour of a fake member. Counts are per scrape (every two seconds).
 
-    commits, applies: whether its indices follow those of the cluster; unapplied: how far behind it applies
-    missing_revisions: how much lower its revision is than it should be
-    status_wait_ms:   how much longer its status takes than its metrics
-    started_s:        when its process started, in seconds from the beginning
-    cut:              the peers to which it has no link
-    stale:            the peers from which it receives nothing, although they receive from it
-    listed:           the members in its list, if that is not all of them
-    measured:         more of its metrics, by their fields in `Measurement`
-    raw_metrics:      replaces values of its scrapes, by their names in etcd
-    list_entry:       replaces fields of its entry in the member lists
+    Attributes:
+        commits: Whether the commit index keeps up with the cluster.
+        applies: Whether the applied index follows the commit index.
+        unapplied: Number of entries by which the applied index lags.
+        missing_revisions: Amount by which the revision is too low.
+        status_wait_ms: Extra latency of a status request compared with a scrape.
+        started_s: Process start time, in seconds relative to the start of the test.
+        cut: Peers that the member is partitioned from.
+        stale: Peers that the member can send to but receives nothing from.
+        listed: Names in this member's member list, or "" for all members.
+        measured: Additional metrics, keyed by `Measurement` field.
+        raw_metrics: Overrides for scraped values, keyed by etcd metric name.
+        list_entry: Overrides for this member's entry in member lists.
     """
 
     name: str
@@ -81,7 +84,7 @@ class Member:
     list_entry: dict[str, object] = field(default_factory=dict)
 
     def as_listed(self) -> dict[str, object]:
-        """Return its entry in a member list."""
+        """Return this member's entry in a member list response."""
         urls = [f"http://{self.name}:1"]
         usual = {"ID": str(self.number), "name": self.name, "isLearner": self.is_learner, "clientURLs": urls}
         return usual | self.list_entry
@@ -89,7 +92,7 @@ class Member:
 
 @dataclass
 class _Load:
-    """The entries of the cluster, and how many are added per second."""
+    """The cluster's log index and write rate."""
 
     index: int = 100
     per_second: int = 5
@@ -97,7 +100,7 @@ class _Load:
 
 
 class FakeEtcdCluster(ReducerDriver):
-    """Members called a, b and so on, at the addresses `a:1`, …. At first `a` leads, and all is calm."""
+    """A cluster with members `a`, `b`, … at addresses `a:1`, `b:1`, …. It starts healthy, with `a` as leader."""
 
     def __init__(self, size: int = 3, calm_s: int = 10, *, connecting: str = "") -> None:
         super().__init__()
@@ -117,7 +120,7 @@ class FakeEtcdCluster(ReducerDriver):
         tool: ToolAccess | None = None,
         diagnosis: Diagnosis = Diagnosis.NONE,
     ) -> None:
-        """Open the next connection to a member, or lose it."""
+        """Change a member's connection phase. `Phase.LIVE` starts a new connection epoch."""
         address = f"{name}:1"
         self.epochs[address] = self.epochs.get(address, 0) + (phase is Phase.LIVE)
         if name in self.members:
@@ -126,30 +129,30 @@ class FakeEtcdCluster(ReducerDriver):
         self.see(connection_observation(address, self.epochs[address], self.now_ns, change))
 
     def fail(self, name: str, cause: Cause = Cause.REFUSED) -> None:
-        """Lose the connection to a member."""
+        """Simulate a connection failure for a member."""
         self.connect(name, Phase.BACKOFF, cause)
 
     def report(self, name: str) -> MemberReport:
-        """Return what a member has reported."""
+        """Return a member's current report."""
         return self.observer(f"{name}:1").report
 
     def change(self, names: str, **fields: object) -> None:
-        """Set fields of these members."""
+        """Set attributes on several members, given as a string such as "ab"."""
         for name in names:
             vars(self.members[name]).update(fields)
 
     def respond(self, name: str, source: str, body: object) -> None:
-        """Receive a response: a text, or what is encoded as JSON."""
+        """Deliver a response from a member. Non-string bodies are JSON-encoded."""
         text = body if isinstance(body, str) else json.dumps(msgspec.to_builtins(body))
         address = f"{name}:1"
         self.see(Observation(address, self.epochs[address], self.now_ns, Kind.REST, text, source, 200))
 
     def present_certificate(self, name: str, days: int) -> None:
-        """Let a member present a certificate that is valid for a little more than that."""
+        """Report a server certificate that expires in just over `days` days."""
         self.respond(name, CERTIFICATE, self.now_ns // NS + days * 86_400 + 600)
 
     def run(self, seconds: int) -> None:
-        """Let the members respond, with a tick after each second."""
+        """Advance the clock, polling the members and applying a tick every second."""
         for _second in range(seconds):
             self.now_ns += NS // 2
             self.load.index += self.load.per_second
@@ -159,7 +162,7 @@ class FakeEtcdCluster(ReducerDriver):
             self.tick()
 
     def poll(self) -> None:
-        """Let the members respond once."""
+        """Deliver one round of responses from all responsive members."""
         for member in self.members.values():
             if member.responds and self.epochs.get(f"{member.name}:1"):
                 if member.has_status:
@@ -168,7 +171,7 @@ class FakeEtcdCluster(ReducerDriver):
                     self.respond(member.name, METRICS, self._scrape(member))
 
     def hurry(self, seconds: int) -> None:
-        """Let that time pass, with responses only in its last two seconds. That is faster than `run`."""
+        """Fast-forward the clock, polling only during the last two seconds. Cheaper than `run`."""
         self.now_ns += (seconds - 2) * NS
         self.load.index += (seconds - 2) * self.load.per_second
         self.run(2)
@@ -237,24 +240,24 @@ class FakeEtcdCluster(ReducerDriver):
 
     @property
     def found(self) -> list[tuple[str, str]]:
-        """The present findings of causes with their members, such as `("slow_disk", "ab")`."""
+        """Current root-cause findings as `(cause, members)`, such as `("slow_disk", "ab")`."""
         effects = ("no_leader", "no_quorum_seen", "writes_stopped", "slow_writes", "leader_change")
         return [(item.cause, "".join(item.nodes)) for item in self.state.health.findings if item.cause not in effects]
 
     @property
     def incidents(self) -> list[Incident]:
-        """The last version of each incident so far."""
+        """The latest version of each incident."""
         return list({event.body.key: event.body for event in self.events if isinstance(event.body, Incident)}.values())
 
     @property
     def findings(self) -> list[tuple[str, str, bool]]:
-        """The cause and the members of the faults so far, and whether they are over."""
+        """All faults so far, as `(cause, members, is_resolved)`."""
         parts = (part for incident in self.incidents for part in parts_of(incident.faults))
         return [(part[0].cause, "".join(nodes_of(part)), all(fault.until_ns for fault in part)) for part in parts]
 
 
 def idle_cluster(size: int) -> FakeEtcdCluster:
-    """Return a cluster to which nobody writes. Its members are connected, but have not responded yet."""
+    """Return a cluster with no write load, whose members are connected but have not responded yet."""
     cluster = FakeEtcdCluster(size, calm_s=0)
     cluster.load.per_second = 0
     return cluster

@@ -1,4 +1,4 @@
-"""An etcd member whose responses are set by the test, with gRPC and metrics over real sockets."""
+"""A fake etcd member that serves scripted gRPC responses and metrics over real sockets."""
 
 import asyncio
 import json
@@ -38,21 +38,24 @@ TOKEN: Final = "AbCdEfGhIjKlMnOp.12"
 NO_TOKEN: Final = GRPCError(Status.INVALID_ARGUMENT, "etcdserver: user name is empty")
 
 Reply = Mapping[str, Any] | GRPCError | None
-"""A message in the JSON mapping of protobuf, an error, or None for no response at all."""
+"""A message in protobuf's JSON mapping, an error, or None to make the call hang."""
 
 
 def status_of(leader: int, *, member: int = 1, index: int = 5) -> dict[str, Any]:
-    """Return the status of a member of cluster 9."""
+    """Build a status response with cluster ID 9."""
     header = {"member_id": member, "cluster_id": 9}
     return {"header": header, "leader": leader, "raftTerm": 2, "raftIndex": 5, "raftAppliedIndex": index}
 
 
 class FakeMember:
-    """The member `n<number>`. The last status of the list is repeated.
+    """A fake etcd server named `n<number>`.
 
-    members: the client URLs of the other members by number; it lists itself with `urls`, by default its own address
-    metrics: the text of `/metrics`, on a port of its own; None for no response at all
-    calls:   those that it has received, with their requests
+    Attributes:
+        statuses: Replies to successive status calls. The last one repeats.
+        urls: Advertised client URLs. If empty, the actual address is used.
+        members: The other members' client URLs, by member number.
+        metrics: Body of `/metrics`, served on a separate port, or None to make the request hang.
+        calls: Received calls and their requests.
     """
 
     def __init__(self, *statuses: Reply, number: int = 1) -> None:
@@ -68,20 +71,20 @@ class FakeMember:
 
     @property
     def url(self) -> str:
-        """Where it serves gRPC."""
+        """The gRPC URL."""
         return f"http://127.0.0.1:{self.port}"
 
     def endpoint(self, credentials: Credentials | None = None) -> Endpoint:
-        """Return how to connect to it."""
+        """Return an endpoint for connecting to this member."""
         address = Address("http", "127.0.0.1", self.port, source="etcd")
         return Endpoint(address, credentials or Credentials(), metrics_port=self.metrics_port)
 
     def count(self, call: Call) -> int:
-        """Return how often it has received a call."""
+        """Return the number of times `call` was received."""
         return sum(item is call for item, _request in self.calls)
 
     def reply(self, call: Call, token: object) -> Reply:
-        """Return what it responds."""
+        """Return the scripted reply to a call."""
         if call is Call.LOGIN:
             return self.login
         if self.has_users and token != TOKEN:
@@ -95,7 +98,7 @@ class FakeMember:
         return self.statuses.pop(0) if len(self.statuses) > 1 else self.statuses[0]
 
     async def respond_with_metrics(self, _request: web.Request) -> web.StreamResponse:
-        """Respond to a request for the metrics."""
+        """Handle `GET /metrics`."""
         if self.metrics is None:
             await asyncio.Event().wait()
         response = web.Response(text=self.metrics)
@@ -138,7 +141,7 @@ class FakeMember:
 
 @asynccontextmanager
 async def client_of(endpoint: Endpoint) -> AsyncIterator[EtcdClient]:
-    """Yield a client, and close it."""
+    """Yield an `EtcdClient` and close it on exit."""
     client = EtcdClient(endpoint, Connector(endpoint))
     try:
         yield client
@@ -147,7 +150,7 @@ async def client_of(endpoint: Endpoint) -> AsyncIterator[EtcdClient]:
 
 
 class Watched:
-    """What a session observes, and the addresses of the members that it has found last."""
+    """An etcd session with a log of its observations and its most recently discovered member addresses."""
 
     def __init__(self, endpoint: Endpoint, slowdown: int = 1) -> None:
         self.observations: list[Observation] = []
@@ -166,13 +169,13 @@ class Watched:
         self.found = found
 
     async def more_statuses(self, count: int = 3) -> None:
-        """Wait for that many further statuses."""
+        """Wait for `count` more status responses."""
         wanted = len(self.statuses) + count
         await self.until(lambda: len(self.statuses) >= wanted)
 
     @property
     def phases(self) -> list[tuple[Phase, Cause]]:
-        """The phases of the connection."""
+        """The connection's phase changes so far, with their causes."""
         changes = [connection_change(item) for item in self.observations if item.kind is Kind.CONNECTION]
         return [(change.phase, change.cause) for change in changes]
 
@@ -191,18 +194,18 @@ class Watched:
 
     @property
     def statuses(self) -> list[dict[str, Any]]:
-        """The statuses; empty for one that timed out."""
+        """The status responses so far, with an empty dict for each timeout."""
         return [json.loads(item.text).get("response", {}) for item in self.observations if item.source == STATUS]
 
     @property
     def leaders(self) -> list[str]:
-        """The ids of the leaders in the statuses."""
+        """The leader ID in each status response."""
         return [status.get("leader", "0") if status else "" for status in self.statuses]
 
 
 @asynccontextmanager
 async def session_with(endpoint: Endpoint, slowdown: int = 1) -> AsyncIterator[Watched]:
-    """Run a session."""
+    """Run an etcd session in the background and yield its log."""
     watched = Watched(endpoint, slowdown)
     async with in_background(watched.session.run(), "session"):
         yield watched
@@ -210,6 +213,6 @@ async def session_with(endpoint: Endpoint, slowdown: int = 1) -> AsyncIterator[W
 
 @asynccontextmanager
 async def watching(member: FakeMember, credentials: Credentials | None = None) -> AsyncIterator[Watched]:
-    """Serve a member, and run a session with it."""
+    """Serve a fake member, run a session against it, and yield the session's log."""
     async with member.serving(), session_with(member.endpoint(credentials)) as watched:
         yield watched

@@ -1,4 +1,4 @@
-"""An etcd member that writes its own bytes, and the attacks that it can make over gRPC and HTTP."""
+"""A malicious etcd server that writes raw bytes, and a catalogue of gRPC and HTTP attacks."""
 
 import asyncio
 import contextlib
@@ -20,7 +20,7 @@ METRICS: Final = "/metrics"
 END_STREAM: Final = 1
 END_HEADERS: Final = 4
 PAUSE: Final = b""
-"""In a response: wait a moment before the next part."""
+"""Marker that inserts a short delay between the parts of a response."""
 _MAX_FRAME: Final = 16_384
 _PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _OK: Final = ((":status", "200"), ("content-type", "application/grpc"))
@@ -34,7 +34,12 @@ class Frame(IntEnum):
 
 @dataclass(frozen=True)
 class Asked:
-    """A request. `member_id` counts the `ports` of the server from 1 on, and `number` all of its requests."""
+    """A request received by the server.
+
+    Attributes:
+        member_id: One-based position in `ports` of the port that received the request.
+        number: Request sequence number across all ports.
+    """
 
     path: str
     stream: int
@@ -47,18 +52,18 @@ Respond = Callable[[Asked], Iterable[bytes]]
 
 
 def frame(kind: int, stream: int = 0, payload: bytes = b"", flags: int = 0) -> bytes:
-    """Return a frame."""
+    """Encode an HTTP/2 frame."""
     return len(payload).to_bytes(3) + bytes((kind, flags)) + stream.to_bytes(4) + payload
 
 
 def headers(asked: Asked, fields: Iterable[tuple[str, str | bytes]] = _OK, flags: int = 0) -> bytes:
-    """Return a HEADERS frame that adds nothing to the client's table."""
+    """Encode a HEADERS frame that leaves the client's HPACK table unchanged."""
     block = hpack.Encoder().encode([(name, value, True) for name, value in fields], huffman=False)
     return frame(Frame.HEADERS, asked.stream, block, END_HEADERS | flags)
 
 
 def body(asked: Asked, data: bytes, size: int = _MAX_FRAME) -> list[bytes]:
-    """Return a successful response with these bytes in frames of this size."""
+    """Build a successful gRPC response, splitting `data` into frames of `size` bytes."""
     frames = (frame(Frame.DATA, asked.stream, data[at : at + size]) for at in range(0, len(data), size))
     return [headers(asked) + b"".join(frames) + headers(asked, [("grpc-status", "0")], END_STREAM)]
 
@@ -69,7 +74,7 @@ def message(asked: Asked, data: bytes, *, is_compressed: bool = False) -> list[b
 
 
 def error(asked: Asked, status: str, text: str | bytes) -> list[bytes]:
-    """Return a response that has only a status."""
+    """Build a trailers-only gRPC response."""
     return [headers(asked, [*_OK, ("grpc-status", status), ("grpc-message", text)], END_STREAM)]
 
 
@@ -79,7 +84,7 @@ def http(data: bytes, *fields: str) -> list[bytes]:
 
 
 def encoded(asked: Asked, **changed: Any) -> bytes:
-    """Return the message of a working cluster in which the first member leads, with other values in these fields."""
+    """Serialize the response of a healthy cluster led by member 1. Keyword arguments override fields."""
     members = [
         {"ID": number, "name": f"n{number}", "clientURLs": [f"http://127.0.0.1:{port}"]}
         for number, port in enumerate(asked.ports, 1)
@@ -95,17 +100,17 @@ def encoded(asked: Asked, **changed: Any) -> bytes:
 
 
 def metrics_of(member_id: int) -> bytes:
-    """Return the least that counts as the metrics of a member."""
+    """Return the minimal metrics body that the client accepts."""
     return b'etcd_server_id{server_id="%x"} 1\netcd_server_quota_backend_bytes 1e9\n' % member_id
 
 
 def honest(asked: Asked) -> list[bytes]:
-    """Respond like a working member."""
+    """Respond like a healthy member."""
     return http(metrics_of(asked.member_id)) if asked.path == METRICS else message(asked, encoded(asked))
 
 
 def only(path: Call | str, respond: Respond) -> Respond:
-    """Return an attack on one kind of request."""
+    """Restrict an attack to one request path, and respond normally to all others."""
     wanted = path.value if isinstance(path, Call) else path
     return lambda asked: respond(asked) if asked.path == wanted else honest(asked)
 
@@ -199,7 +204,7 @@ def _changing_members(asked: Asked) -> list[bytes]:
 _GZIP: Final = "Content-Encoding: gzip"
 _PING: Final = frame(Frame.PING, 0, bytes(8))
 _MOST: Final = MAX_METRICS_BYTES - 100
-"""Just below the limit for metrics."""
+"""A body size just below the metrics size limit."""
 
 ON_CALLS: Final[dict[str, Respond]] = {
     "endless message": lambda a: _flood(headers(a), frame(Frame.DATA, a.stream, b"\0\xff\xff\xff\xff" * 3_000)),
@@ -239,14 +244,14 @@ ON_CALLS: Final[dict[str, Respond]] = {
     ),
     "trickle": lambda a: _trickle(honest(a)),
 }
-"""No call succeeds."""
+"""Attacks that make any gRPC call fail."""
 
 ON_MEMBER_LISTS: Final[dict[str, Respond]] = {
     "101 members": lambda a: message(a, encoded(a, members=[{"ID": n} for n in range(1, MAX_MEMBERS + 2)])),
     "30 000 members": lambda a: message(a, b"\x12\0" * 30_000 + encoded(a)),
     "100 000 members": lambda a: message(a, b"\x12\0" * 100_000 + encoded(a)),
 }
-"""No member list is accepted."""
+"""Oversized member lists that the client must reject."""
 
 ON_METRICS: Final[dict[str, Respond]] = {
     "gzip bomb": lambda _a: http(_bomb(), _GZIP),
@@ -260,7 +265,7 @@ ON_METRICS: Final[dict[str, Respond]] = {
     "repeated metric": lambda a: http(_bomb(b"etcd_disk_defrag_inflight 0\n", _MOST, a.member_id), _GZIP),
     "trickled metrics": lambda a: _trickle(honest(a)),
 }
-"""No metrics are accepted."""
+"""Metrics responses that the client must reject."""
 
 BETWEEN_REQUESTS: Final[dict[str, Respond]] = {
     "PING flood between calls": only(Call.STATUS, lambda a: chain(honest(a), [PAUSE], _flood(b"", _PING))),
@@ -268,7 +273,7 @@ BETWEEN_REQUESTS: Final[dict[str, Respond]] = {
     "largest metrics": only(METRICS, lambda a: http(_bomb(b"#" * 199 + b"\n", _MOST, a.member_id), _GZIP)),
     "changing members": only(Call.MEMBER_LIST, _changing_members),
 }
-"""Requests succeed."""
+"""Attacks during which requests still succeed."""
 
 ATTACKS: Final[dict[str, Respond]] = {
     **{name: only(Call.STATUS, respond) for name, respond in ON_CALLS.items()},

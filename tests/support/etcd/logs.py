@@ -1,4 +1,4 @@
-"""What is true about an etcd cluster: what its members wrote to their logs."""
+"""Reconstruct the ground truth about an etcd cluster from its members' logs."""
 
 import json
 import re
@@ -18,16 +18,17 @@ _VOTERS: Final = re.compile(r"(\w+) switched to configuration voters=\(([\d ]*)\
 
 @dataclass(frozen=True)
 class LoggedTruth:
-    """What is true from this time until the next one.
+    """The actual cluster state from `at_s` until the next log entry.
 
-    at_s:      seconds since the epoch
-    term:      the highest term of a member
-    leader:    the name of the leader of this term, as long as a member that runs follows it. So a killed leader is one
-               until the others notice
-    serving:   the names of the members that run and serve clients
-    followers: those of them that follow the leader, and the leader itself
-    voters:    the names of the members that vote, by the configuration of the leader
-    ids:       of the members that have begun to run. Until a new one serves, the others know it only by its id
+    Attributes:
+        at_s: Seconds since the epoch.
+        term: The highest term of any member.
+        leader: Name of this term's leader, as long as a running member follows it. A killed leader therefore counts
+            until the others notice.
+        serving: Names of the members that are running and serving clients.
+        followers: Serving members that follow the leader, including the leader itself.
+        voters: Names of the voting members in the leader's configuration.
+        ids: IDs of all members that have started. Until a new member serves clients, its peers know it only by ID.
     """
 
     at_s: float
@@ -40,16 +41,19 @@ class LoggedTruth:
 
     @property
     def has_quorum(self) -> bool:
-        """Whether the leader runs, and a majority of the voters follows it."""
+        """Whether the leader is running and a majority of voters follow it."""
         return self.leader in self.serving and 2 * len(self.followers & self.voters) > len(self.voters)
 
     @property
     def participants(self) -> frozenset[str]:
-        """The members that take part: those that follow the leader, or all that run if there is none."""
+        """The leader and its followers, or all serving members if there is no leader."""
         return self.serving if self.leader is None else self.followers
 
     def is_right(self, question: str, answer: Hashable) -> bool:
-        """Return whether the answer is right: to `leader`, `has_leader`, `term`, `tolerance` or `reachability NAME`."""
+        """Return whether `answer` matches the ground truth.
+
+        `question` is `leader`, `has_leader`, `term`, `tolerance` or `reachability NAME`.
+        """
         question, _space, member = question.partition(" ")
         match question:
             case "leader":
@@ -70,7 +74,7 @@ class LoggedTruth:
 
 @dataclass(frozen=True)
 class Leadership:
-    """Who was leader in a term, in seconds since the epoch. The end is None if it lasts."""
+    """A member's tenure as leader. Times are seconds since the epoch; `end_s` is None while it is ongoing."""
 
     member: str
     term: int
@@ -79,12 +83,12 @@ class Leadership:
 
 
 def parse_logs(logs: Mapping[str, Iterable[str]]) -> list[LoggedTruth]:
-    """Return what was true when, oldest first, from the log lines of each member by name."""
+    """Parse log lines, keyed by member name, into a chronological list of cluster states."""
     entries = [
         ((parse_timestamp(entry["ts"]) or 0) / NS, name, entry)
         for name, lines in logs.items()
         for line in lines
-        if line.startswith("{")  # the trace of a crash is no JSON
+        if line.startswith("{")  # skip stack traces, which are not JSON
         for entry in [json.loads(line)]
     ]
     parser = _Parser()
@@ -103,7 +107,7 @@ def leaderships(truths: Sequence[LoggedTruth]) -> list[Leadership]:
 
 
 def was_right(truths: Sequence[LoggedTruth], question: str, answer: Hashable, since_s: float, until_s: float) -> bool:
-    """Return whether the answer was right at any time within the period, in seconds since the epoch."""
+    """Return whether `answer` was correct at any point between `since_s` and `until_s` (seconds since the epoch)."""
     before = [truth for truth in truths if truth.at_s <= since_s][-1:]
     during = [truth for truth in truths if since_s < truth.at_s <= until_s]
     return any(truth.is_right(question, answer) for truth in before + during)
@@ -114,7 +118,7 @@ class _Parser:
         self._term = 0
         self._leader: str | None = None
         self._serving: set[str] = set()
-        # By the name of a member: its id, the id of the leader that it follows, and the ids of the voters.
+        # Keyed by member name: its own ID, its leader's ID, and the voter IDs.
         self._ids: dict[str, str] = {}
         self._followed: dict[str, str] = {}
         self._voters: dict[str, set[str]] = {}

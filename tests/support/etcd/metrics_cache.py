@@ -1,4 +1,4 @@
-"""Serves the metrics of real members from a cache, so that hundreds of monitors cost etcd no more than a few."""
+"""A caching proxy for etcd metrics, so that hundreds of monitors cause no more load than a few."""
 
 import asyncio
 import ssl
@@ -12,7 +12,7 @@ from aiohttp import ClientError, ClientSession, TCPConnector, hdrs, web
 from tests.support.etcd.cluster import Certificates, EtcdMember, free_port
 
 _MAX_AGE_S: Final = 0.2
-"""Less than the jitter that a monitor allows for when it counts the heartbeats of links."""
+"""Cache lifetime. Shorter than the jitter that a monitor tolerates when counting link heartbeats."""
 
 
 class _Cache:
@@ -37,7 +37,10 @@ class _Cache:
 
 @asynccontextmanager
 async def cached_metrics(members: Iterable[EtcdMember], files: Certificates) -> AsyncIterator[int]:
-    """Serve with TLS and gzip, as etcd does. Yield the port, which is the same for all: each needs its own `host`."""
+    """Serve cached metrics with TLS and gzip, like etcd, and yield the port.
+
+    All members share the port, so each needs a distinct `host`.
+    """
     client = ssl.create_default_context(cafile=files.ca)
     client.load_cert_chain(files.client, files.client_key)
     server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)

@@ -1,4 +1,4 @@
-"""The network between the members of an etcd cluster, in which tests delay or drop what one member sends to another."""
+"""TCP proxies that inject latency and partitions between etcd members."""
 
 import asyncio
 import contextlib
@@ -11,7 +11,7 @@ from itertools import product
 from typing import Final
 
 DROPPED: Final = math.inf
-"""The delay of a link on which nothing arrives."""
+"""Delay value that blocks a link completely."""
 _DIALER: Final = re.compile(rb"^X-PeerURLs: *http://127\.0\.0\.1:(\d+)", re.IGNORECASE | re.MULTILINE)
 
 
@@ -23,7 +23,7 @@ class PeerNetwork:
 
     def __init__(self) -> None:
         self._delays_s: dict[tuple[int, int], float] = {}
-        """By sender and receiver."""
+        """Delays keyed by `(sender, receiver)`."""
         self._has_changed = asyncio.Event()
         self._servers: list[asyncio.Server] = []
         self._connections: set[asyncio.Task[None]] = set()
@@ -42,12 +42,12 @@ class PeerNetwork:
         await asyncio.gather(*self._connections, return_exceptions=True)
 
     def delay(self, senders: Iterable[int], receivers: Iterable[int], delay_s: float) -> None:
-        """Delay what these members send to those, or drop it. Both directions of a connection are independent."""
+        """Delay or block traffic from `senders` to `receivers`. The reverse direction is unaffected."""
         self._delays_s |= dict.fromkeys(product(senders, receivers), delay_s)
         self._has_changed.set()
 
     def repair(self) -> None:
-        """Remove all delays. What was dropped arrives now, since TCP sends it again."""
+        """Remove all delays. Blocked data is then delivered, as it would be by TCP retransmission."""
         self._delays_s.clear()
         self._has_changed.set()
 
@@ -58,7 +58,7 @@ class PeerNetwork:
         connection.add_done_callback(self._connections.discard)
         with contextlib.suppress(OSError, asyncio.IncompleteReadError, asyncio.CancelledError):
             try:
-                # Each connection begins with a request, whose headers say who sends it.
+                # The headers of the first request identify the connecting member.
                 head = await reader.readuntil(b"\r\n\r\n")
                 match = _DIALER.search(head)
                 dialer = int(match[1]) if match else 0

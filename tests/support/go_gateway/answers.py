@@ -1,4 +1,4 @@
-"""The exact HTTP responses of the real gateway (wire.md §1, §5; `rest_*.json` of the captures)."""
+"""Exact HTTP responses of the Go gateway (wire.md §1, §5, and the `rest_*.json` captures)."""
 
 import json
 from dataclasses import dataclass
@@ -61,7 +61,7 @@ class _Captured(msgspec.Struct):
 
 
 def captured_answers(path: Path) -> dict[str, StubResponse]:
-    """Return the GET responses of a `rest_*.json` by path and query."""
+    """Load the GET responses from a `rest_*.json` capture, keyed by path and query."""
     calls = msgspec.json.decode(path.read_bytes(), type=dict[str, _Captured])
     return {
         name: StubResponse(call.status, call.body, call.content_type)
@@ -73,7 +73,7 @@ def captured_answers(path: Path) -> dict[str, StubResponse]:
 
 
 def message(kind: str, *data: object) -> str:
-    """Return a message with the current time and a newline."""
+    """Return a newline-terminated WebSocket message with the current timestamp."""
     body: dict[str, object] = {"type": kind, "timestamp": datetime.now(UTC).isoformat().replace("+00:00", "Z")}
     if data:
         body["data"] = data[0]

@@ -1,4 +1,4 @@
-"""What a Go gateway believes about its node and the others, which is not always true (wire.md §9)."""
+"""Reproduce the inaccuracies in a Go gateway's reports about its node and peers (wire.md §9)."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -12,12 +12,12 @@ _REFUSALS_UNTIL_UNREACHABLE: Final = 3
 
 
 def as_go_gateway(view: NodeView) -> NodeView:
-    """Return the view of a node as its Go gateway would report it, which is not always true (wire.md §9).
+    """Distort a node's view to match what a Go gateway would report (wire.md §9).
 
     - Only a refused connection counts as an error, so a peer whose packets are dropped stays reachable.
-    - Times cover the last hundred requests of each kind, with those that hung; `aggregated` mixes all of these.
+    - Latencies cover the last 100 requests of each kind, including hung requests; `aggregated` combines all kinds.
     - Only the leader knows who the leader is.
-    - After the first snapshot the log index starts again at 1, while the commit index stays. Nothing more is applied
+    - After the first snapshot the log index restarts at 1, but the commit index does not. Nothing more is applied
       until the new index has passed the old commit index.
     """
     is_leader = view.role == "Leader"

@@ -1,4 +1,4 @@
-"""A WebSocket connection of the stub (wire.md §2, "Keepalive" and "Closing")."""
+"""Server side of a WebSocket connection to the fake Go gateway (wire.md §2, "Keepalive" and "Closing")."""
 
 import asyncio
 import json
@@ -9,11 +9,14 @@ from tests.support.go_gateway.frames import FrameReader, Opcode, Received, frame
 
 
 class ClientSocket(asyncio.Protocol):
-    """Takes over the connection from aiohttp, so that every byte is the same as that of the real gateway.
+    """A protocol that takes over the connection from aiohttp to match the Go gateway byte for byte.
 
-    has_sent:   whether a message was sent
-    is_closed:  set at the end
-    is_hub_off: simulates a gateway whose hub is not running: it reads and sends nothing, not even a Close frame
+    With `is_hub_off`, it simulates a gateway whose hub is not running: it ignores input and sends nothing, not even a
+    Close frame.
+
+    Attributes:
+        has_sent: Whether any message has been sent.
+        is_closed: Set once the connection has closed.
     """
 
     def __init__(
@@ -38,7 +41,7 @@ class ClientSocket(asyncio.Protocol):
 
     @property
     def age_s(self) -> float:
-        """Return the seconds since the upgrade."""
+        """Seconds since the WebSocket upgrade."""
         return self._loop.time() - self._opened_s
 
     def send(self, text: str) -> None:

@@ -1,4 +1,4 @@
-"""WebSocket frames as gorilla/websocket writes and reads them, with the real gateway's buffers (wire.md §2)."""
+"""WebSocket framing that matches gorilla/websocket with the Go gateway's buffer sizes (wire.md §2)."""
 
 import struct
 from collections.abc import Iterator
@@ -8,7 +8,7 @@ from typing import Final
 
 BUFFER_BYTES: Final = 1024
 UNBUFFERED_BYTES: Final = 2 * (BUFFER_BYTES + 14)
-"""A longer write bypasses the buffer. 14 bytes are the maximum header length of gorilla."""
+"""Size above which a write bypasses the buffer. gorilla's maximum header length is 14 bytes."""
 _LONGEST_CONTROL: Final = 125
 
 
@@ -32,7 +32,7 @@ class Received:
 
 
 def frame(opcode: Opcode, payload: bytes = b"", *, is_final: bool = True) -> bytes:
-    """Return the bytes of a server's frame, which is not masked."""
+    """Encode an unmasked server frame."""
     first = opcode | (0x80 if is_final else 0)
     length = len(payload)
     if length <= _LONGEST_CONTROL:
@@ -43,7 +43,7 @@ def frame(opcode: Opcode, payload: bytes = b"", *, is_final: bool = True) -> byt
 
 
 def text_message(text: str) -> bytes:
-    """Return a text message, fragmented like those of the real gateway."""
+    """Encode a text message, fragmenting it as the Go gateway does."""
     payload = text.encode()
     if len(payload) > UNBUFFERED_BYTES:
         return frame(Opcode.TEXT, payload, is_final=False) + frame(Opcode.CONTINUATION)
@@ -55,7 +55,7 @@ def text_message(text: str) -> bytes:
 
 
 class FrameReader:
-    """Parses the valid frames of a client from chunks of any size."""
+    """An incremental parser for client frames, which are assumed to be valid."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -63,7 +63,7 @@ class FrameReader:
         self._opcode = Opcode.TEXT
 
     def feed(self, data: bytes) -> Iterator[Received]:
-        """Return the messages that `data` completes."""
+        """Buffer `data` and yield any complete messages."""
         self._buffer += data
         while (found := self._next_frame()) is not None:
             opcode, is_final, payload = found

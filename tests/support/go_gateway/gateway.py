@@ -1,4 +1,4 @@
-"""A stub of the real Go gateway, without a cluster: its responses, messages and crashes."""
+"""A fake Go gateway that reproduces the real one's responses, messages and crashes without a cluster."""
 
 import asyncio
 import base64
@@ -30,9 +30,12 @@ from tests.support.waiting import until
 HOST: Final = "127.0.0.1"
 CADENCE_S: Final = 5.0
 FIRST_STATUS_S: Final = 0.002
-"""A separate goroutine sends the first status shortly after the upgrade."""
+"""Delay between the upgrade and the first status, which the Go gateway sends from a separate goroutine."""
 TOO_EARLY_S: Final = 0.4
-"""The real gateway crashes if a client disconnects within a few ms. Our client waits 0.5 s, which this checks."""
+"""Connection age below which a disconnect before the first message crashes the fake.
+
+The real gateway is only vulnerable for a few milliseconds. The larger value checks that our client waits 0.5 s.
+"""
 MAGIC: Final = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 ACCEPTANCE: Final = (
     b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: "
@@ -51,15 +54,16 @@ CAPTURES: Final = Path(__file__).parents[2] / "fixtures" / "captures"
 
 
 class FakeGoGateway:
-    """One gateway of one node. As a context manager it runs, and fails the test if a client made it crash.
+    """A fake gateway for one node. Use it as a context manager, which fails the test if a client crashed it.
 
-    mode:        can be changed at any time, and affects what happens next
-    accounts:    its own users and tokens
-    rest:        the responses to GET requests of an administrator, by path or by path with query. They are those of a
-                 captured leader at first; the status is `status`, unless it is set here too
-    cadence_s:   the time between two `status_update`, None for never. All clients receive them at the same time
-    has_crashed: a client disconnected before the first message and within `TOO_EARLY_S`
-    calls:       method, path and status of each request, without the query
+    Attributes:
+        mode: The failure mode. Can be changed while running.
+        accounts: This gateway's users and tokens.
+        rest: Responses to admin GET requests, keyed by path with optional query. Initially a captured leader's
+            responses. The status endpoint returns `status` unless overridden here.
+        cadence_s: Interval between `status_update` broadcasts, or None to disable them.
+        has_crashed: Whether a client disconnected before the first message and within `TOO_EARLY_S`.
+        calls: Method, path (without query) and response status of each request.
     """
 
     def __init__(
@@ -106,16 +110,16 @@ class FakeGoGateway:
 
     @property
     def url(self) -> str:
-        """Return the base URL. The port is known after `start`."""
+        """The base URL. The port is assigned by `start`."""
         return f"{'http' if self._tls is None else 'https'}://{HOST}:{self.port}"
 
     @property
     def is_running(self) -> bool:
-        """Return whether the gateway is running."""
+        """Whether the gateway is running."""
         return self._runner is not None
 
     async def start(self) -> None:
-        """Start the server, on the same port as before if there was one."""
+        """Start the server, reusing the previous port after a restart."""
         app = web.Application()
         app.router.add_route("*", "/{path:.*}", self._answer)
         app.on_response_prepare.append(_without_server)
@@ -200,7 +204,7 @@ class FakeGoGateway:
 
     async def _hold(self, request: web.Request) -> None:
         transport = _transport(request)
-        accept = base64.b64encode(hashlib.sha1((request.headers["Sec-WebSocket-Key"] + MAGIC).encode()).digest())  # noqa: S324  # as RFC 6455 wants it
+        accept = base64.b64encode(hashlib.sha1((request.headers["Sec-WebSocket-Key"] + MAGIC).encode()).digest())  # noqa: S324  # required by RFC 6455
         transport.write(ACCEPTANCE + accept + b"\r\n\r\n")
         socket = ClientSocket(
             transport,

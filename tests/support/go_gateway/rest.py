@@ -1,4 +1,4 @@
-"""The REST API of the real gateway, with its order of checks (wire.md §1, §5)."""
+"""The fake Go gateway's REST API, which validates requests in the same order as the real one (wire.md §1, §5)."""
 
 import json
 import secrets
@@ -24,11 +24,11 @@ from tests.support.go_gateway.mode import Mode
 
 STATUS_PATH: Final = "/admin/cluster/status"
 PASSWORDS: Final = {"admin": "admin123", "viewer": "viewer123"}
-"""Only `admin` is an administrator. The real gateway has no default accounts."""
+"""Test accounts, of which only `admin` is an administrator. The real gateway has no default accounts."""
 
 
 class Accounts:
-    """The tokens of one gateway. Other gateways do not accept them (wire.md §1)."""
+    """A gateway's token store. Tokens are not valid on other gateways (wire.md §1)."""
 
     def __init__(self) -> None:
         self._tokens: dict[str, str] = {}
@@ -40,7 +40,7 @@ class Accounts:
         return token
 
     def owner(self, token: str) -> str | None:
-        """Return the name of the user of a token; None if it is unknown or revoked."""
+        """Return a token's username, or None if the token is unknown or revoked."""
         return self._tokens.get(token)
 
     def revoke(self, token: str) -> None:
@@ -49,10 +49,11 @@ class Accounts:
 
 
 class Rest:
-    """Responds to all requests except `/ws/cluster`.
+    """Handler for all requests except `/ws/cluster`.
 
-    script: the responses to GET requests of an administrator, by path or by path with query. Other paths are 404,
-            except the status, which `status` returns
+    Attributes:
+        script: Responses to admin GET requests, keyed by path with optional query. The status endpoint falls back to
+            the `status` callback; other paths return 404.
     """
 
     def __init__(
@@ -100,5 +101,5 @@ class Rest:
 
 
 def header_token(request: web.Request) -> str:
-    """Return the token of the Authorization header. The prefix is optional and case-sensitive."""
+    """Return the token from the Authorization header. The `Bearer` prefix is optional and case-sensitive."""
     return request.headers.get("Authorization", "").removeprefix("Bearer ")

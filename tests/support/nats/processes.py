@@ -1,4 +1,4 @@
-"""A real NATS server and other programs, in processes that a test can kill."""
+"""Subprocess wrappers for a real NATS server and other servers under test."""
 
 import os
 import shutil
@@ -17,7 +17,7 @@ NATS_SERVER: Final = find_server("nats", "nats-server")
 
 
 class ServerProcess:
-    """A program that a test starts, freezes and kills."""
+    """Base class for a server process that tests can start, suspend and kill."""
 
     def __init__(self, name: str, folder: Path, environment: Mapping[str, str]) -> None:
         self.name = name
@@ -32,17 +32,17 @@ class ServerProcess:
 
     @property
     def pid(self) -> int:
-        """The number of the process; 0 before the first start."""
+        """The process ID, or 0 before the first start."""
         return 0 if self._process is None else self._process.pid
 
     @property
     def is_running(self) -> bool:
-        """Whether the process exists."""
+        """Whether the process is alive."""
         return self._process is not None and self._process.poll() is None
 
     @property
     def log(self) -> str:
-        """What the process has written."""
+        """The process's combined stdout and stderr."""
         return (self._folder / "log").read_text("utf-8")
 
     def start(self) -> None:
@@ -56,7 +56,7 @@ class ServerProcess:
             self._process.send_signal(number)
 
     def kill(self) -> None:
-        """End the process without a warning."""
+        """Kill the process with SIGKILL and wait for it to exit."""
         self.send(signal.SIGKILL)
         if self._process is not None:
             self._process.wait()
@@ -79,7 +79,7 @@ class NatsServer(ServerProcess):
         shutil.rmtree(self._folder / "data")
 
     def configure(self, settings: str = "") -> None:
-        """Change the settings, also of a running server."""
+        """Write the configuration file, and reload it if the server is running."""
         self._configuration.write_text(f"jetstream {{ store_dir: '{self._folder}/data' }}\n{settings}", "utf-8")
         self.send(signal.SIGHUP)
 
@@ -88,7 +88,7 @@ PASSWORD: Final = "correct horse"
 
 
 def create_accounts(path: Path) -> None:
-    """Create the accounts of all gateways."""
+    """Create the account database that all gateways use."""
     database = AccountDatabase(path)
     database.add("ada", Passwords().hash(PASSWORD), AccountRole.ADMIN)
     database.close()

@@ -1,4 +1,4 @@
-"""Reads from their metrics how recorders have divided the clusters."""
+"""Inspect recorder metrics to check how clusters are distributed among recorders."""
 
 from collections import Counter
 from collections.abc import Collection, Sequence
@@ -12,7 +12,7 @@ _TOKEN: Final = "0123456789abcdef" * 2
 
 
 class Share(NamedTuple):
-    """The clusters that a recorder says it watches, those whose lease it holds, and its longest poll period."""
+    """A recorder's monitored clusters, the clusters whose lease it holds, and its longest poll interval."""
 
     watched: Collection[str]
     alerting: Collection[str]
@@ -20,7 +20,7 @@ class Share(NamedTuple):
 
 
 def open_metrics(folder: Path) -> str:
-    """Write the token of `read_share` into a folder, and return the section of the configuration that names it."""
+    """Write the metrics token for `read_share` to `folder`, and return the config section that enables it."""
     path = folder / "metrics-token"
     path.write_text(_TOKEN, "utf-8")
     path.chmod(0o600)
@@ -28,7 +28,7 @@ def open_metrics(folder: Path) -> str:
 
 
 async def read_share(port: int) -> Share | None:
-    """Return the share of the recorder at a port; None if it does not respond."""
+    """Fetch the share of the recorder on `port`, or return None if it does not respond."""
     url = f"http://127.0.0.1:{port}/metrics"
     headers = {"Authorization": f"Bearer {_TOKEN}"}
     try:
@@ -47,7 +47,7 @@ async def read_share(port: int) -> Share | None:
 
 
 def division_errors(clusters: Collection[str], shares: Sequence[Share | None]) -> list[str]:
-    """Return what is wrong, unless each cluster has one lease holder, and two watchers if there are that many."""
+    """Return an error for each cluster without exactly one lease holder and two recorders (one, if only one exists)."""
     if None in shares:
         return ["a recorder does not serve its metrics"]
     watchers = Counter(cluster for share in shares if share for cluster in share.watched)

@@ -1,4 +1,4 @@
-"""The real program on the folder of a test, without a keyring."""
+"""Run the real application in a temporary directory, without a keyring."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
@@ -27,7 +27,7 @@ Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
 
 
 def program_in(folder: Path, secrets: Secrets | None = None) -> ClusterManager:
-    """Return a program that keeps its saved clusters and its journals in this folder."""
+    """Create a `ClusterManager` that stores saved clusters and journals in `folder`."""
     saved = SavedClusters(folder)
     secrets = secrets or Secrets(lambda: None)
     return ClusterManager(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)
@@ -52,12 +52,12 @@ def plain(text: str) -> str:
 
 
 def timeline(window: MainWindow) -> str:
-    """Return all rows of the timeline, unfolded."""
+    """Return the text of all timeline rows, one per line, with groups expanded."""
     return "\n".join(plain(row.text) for row in window.panels.timeline.page.rows)
 
 
 async def export(window: MainWindow, file_format: Format, path: Path) -> str:
-    """Export all rows of the timeline with the dialog, and return the file."""
+    """Export the whole timeline through the Export dialog and return the file's contents."""
     click(window.panels.timeline.header.export)
     dialog = await opened(window, ExportDialog)
     click(dialog.scopes[-1])

@@ -1,4 +1,4 @@
-"""Connection tests with given results, for the Connect dialog."""
+"""Scripted connection check results for Connect dialog tests."""
 
 from msgspec.structs import asdict
 
@@ -12,7 +12,7 @@ from helios_desktop.core.sources.net.failures import MEMBER, SERVER, Failure
 def add_results(
     check: ClusterCheck, address: Address, until: CheckStep | None = None, failure: Failure | None = None
 ) -> None:
-    """Let the steps of a server pass, up to the one that has this failure."""
+    """Add passing results for a server's steps, stopping with `failure` at step `until` if both are given."""
     for step in check_plan(address):
         if step is until and failure is not None:
             found = failed(failure, server=MEMBER if address.source else SERVER)
@@ -23,6 +23,6 @@ def add_results(
 
 
 async def pass_all(check: ClusterCheck) -> None:
-    """Let all steps of all servers pass."""
+    """Add passing results for every step of every server."""
     for address in check.config.addresses:
         add_results(check, address)

@@ -1,4 +1,4 @@
-"""Feeds a panel of graphs, and reads what it shows."""
+"""Helpers to feed, operate and inspect the graphs panel."""
 
 from PySide6.QtCore import QPoint, Qt
 from PySide6.QtGui import QTextDocumentFragment
@@ -27,14 +27,14 @@ def latency_report(fake: FakeCluster, p99_ms: float, rpc: str = "append_entries"
 
 
 def run(fake: FakeCluster, seconds: int, p99_ms: float = 4.0) -> None:
-    """Let time pass with a status every 5 s, one commit per second, and a latency every second."""
+    """Advance the clock, with a status every 5 s, and one commit and one latency report per second."""
     for _second in range(seconds):
         go_on(fake, 1, nodes=("node1", "node2", "node3") if fake.now_s % 5 == 0 else ())
         latency_report(fake, p99_ms)
 
 
 def drawn(panel: GraphsPanel) -> GraphsPanel:
-    """Return the panel as the next paint would find it."""
+    """Load pyqtgraph, process the panel's pending events, and return the panel."""
     panel.load_pyqtgraph()
     QApplication.sendPostedEvents(panel)
     return panel
@@ -45,7 +45,7 @@ def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
 
 
 def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, float]]:
-    """Return all visible samples: seconds since the epoch, line, value."""
+    """Return all visible samples as `(seconds since the epoch, line name, value)`."""
     return [
         (at_s, shown.line.name, value)
         for shown in graph(panel, key).lines
@@ -64,7 +64,7 @@ def stack(panel: GraphsPanel) -> GraphStack:
 
 
 def legend(panel: GraphsPanel) -> list[list[str]]:
-    """Return the titles and the rows of the first graph's table."""
+    """Return the first graph's legend as rows of text, starting with the header."""
     model = drawn(panel).labels.tables[0].model()
     columns = range(model.columnCount())
     rows = [[model.index(row, at).data().replace(NBSP, " ") for at in columns] for row in range(model.rowCount())]
@@ -77,7 +77,7 @@ def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
 
 
 def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
-    """Return the pixel of a time in the first graph."""
+    """Return the pixel position of a timestamp in the first graph."""
     start_ns, end_ns = drawn(panel).visible_ns()
     area = panel.drawn[0].area
     return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
@@ -94,14 +94,14 @@ def drag(panel: GraphsPanel, first_s: float, last_s: float, y: int = 80) -> None
 
 
 def tip(panel: GraphsPanel, at: QPoint) -> str:
-    """Point at this pixel, and return the tool tip as plain text."""
+    """Hover over a position and return the tooltip as plain text."""
     user.point(panel, at - QPoint(1, 0))
     user.point(panel, at)
     return QTextDocumentFragment.fromHtml(panel.toolTip()).toPlainText()
 
 
 def fault_row(cause: str, since_s: float, until_s: float | None) -> Row:
-    """Return the timeline's row about a fault of node2. The times count from `START_S`."""
+    """Build a timeline row for a fault on node2. Times are relative to `START_S`."""
     since_ns = START_S * NS + round(since_s * NS)
     incident = incident_of(cause, ["node2"], since_ns)
     return Row(
@@ -120,6 +120,6 @@ def fault_row(cause: str, since_s: float, until_s: float | None) -> Row:
 
 
 def lane_y(panel: GraphsPanel, name: str) -> int:
-    """Return the y of the middle of a lane."""
+    """Return the y coordinate of a lane's centre."""
     names = [lane.name for lane in drawn(panel).lanes.shown]
     return round((names.index(name) + 0.5) * panel.lanes_px / len(names))

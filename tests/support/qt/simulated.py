@@ -1,4 +1,4 @@
-"""A simulated cluster that sends a `FakeCluster` what the demo's gateway would. It is the same at each run."""
+"""A deterministic simulation that feeds a `FakeCluster` the messages that the demo gateway would send."""
 
 from typing import Any
 
@@ -19,7 +19,7 @@ STEPS_A_SECOND = 10
 
 
 class FakeDemoCluster:
-    """Nothing happens by itself but load and snapshots: `run` lets time go by, `fault` does something to it."""
+    """A simulated cluster with write load and snapshots, but no random faults. Drive it with `run` and `fault`."""
 
     def __init__(
         self,
@@ -40,11 +40,11 @@ class FakeDemoCluster:
 
     @property
     def leader(self) -> str:
-        """Who leads, as the window sees it."""
+        """The current leader according to the monitor."""
         return str(self.fake.monitor.state.health.leader)
 
     async def run(self, seconds: int) -> None:
-        """Let time go by, with the messages that come by the clock."""
+        """Advance the simulation, delivering periodic messages."""
         for _second in range(seconds):
             for _step in range(STEPS_A_SECOND):
                 self.fake.now_s += 1 / STEPS_A_SECOND
@@ -63,17 +63,17 @@ class FakeDemoCluster:
         self.fake.now_s += 0.2
 
     async def fault(self, fault: Fault) -> None:
-        """Do it, now."""
+        """Inject a fault immediately."""
         await self.cluster.apply(fault)
 
     def subscribe(self, topics: frozenset[Topic]) -> None:
-        """Subscribe at all gateways, as the sessions do."""
+        """Change the subscription on all gateways, as real sessions would."""
         self.fake.monitor.subscribe(topics)
         for node in self.cluster.members():
             self.fake.sent_subscribe(node, topics)
 
     def _connect(self) -> None:
-        """Connect to members that are new, as the demo does."""
+        """Connect to any new members, as the demo does."""
         for node in self.cluster.members():
             if node not in self._connected:
                 self._connected.add(node)

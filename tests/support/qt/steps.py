@@ -1,4 +1,4 @@
-"""What a user does in the main window with several clicks."""
+"""Multi-step user interactions with the main window."""
 
 from PySide6.QtWidgets import QApplication, QMenu
 
@@ -12,32 +12,32 @@ from tests.support.waiting import until
 
 
 def is_loaded(timeline: TimelinePanel) -> bool:
-    """Return whether the rows are shown and counted. Periodic messages are counted last, and get their chip then."""
+    """Return whether the timeline has loaded its rows and counts. The periodic message count arrives last."""
     is_counting = timeline.isVisible() and "…" in timeline.header.chips.buttons[RowKind.PERIODIC].text()
     return not timeline.is_loading and not is_counting
 
 
 async def loaded(window: MainWindow) -> None:
-    """Wait until the timeline has all that has happened."""
+    """Wait until the timeline is up to date."""
     await until(lambda: not window.panels.timeline.is_loading)
     window.throttle.refresh()
     await until(lambda: is_loaded(window.panels.timeline))
 
 
 async def arrived(window: MainWindow) -> None:
-    """Wait until a time is selected, and all about it is read."""
+    """Wait until a time is selected and its data has loaded."""
     await until(lambda: window.view.navigator.selected is not None and window.view.missing != LOADING)
 
 
 def click_time(window: MainWindow, at_s: float) -> None:
-    """Click a time in the first graph, and move the pointer away."""
+    """Click a time in the first graph, and move the cursor away."""
     charts = drawn(window.panels.charts)
     click(charts, place(charts, at_s, round(charts.drawn[0].area.center().y())))
     point(window.panels.header.cluster)
 
 
 async def click_event(window: MainWindow, number: int) -> None:
-    """List all rows except periodic messages, and click that of an event."""
+    """Show all rows except periodic messages, then click an event's row, expanding its group if needed."""
     timeline = window.panels.timeline
     timeline.header.chips.choose(*set(RowKind) - {RowKind.PERIODIC})
     await loaded(window)
@@ -50,7 +50,7 @@ async def click_event(window: MainWindow, number: int) -> None:
 
 
 def manage(window: MainWindow, row: int, title: str) -> None:
-    """Choose an entry in the menu of a saved cluster."""
+    """Choose an item from a saved cluster's menu on the start page."""
     click(window.start_page.saved_clusters[row].manage)
     menu = QApplication.activePopupWidget()
     assert isinstance(menu, QMenu)

@@ -1,4 +1,4 @@
-"""Finds widgets that flash up as windows, because they are shown before they get their parent."""
+"""Detect widgets that briefly appear as top-level windows because they are shown before being parented."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -31,7 +31,7 @@ class _Watcher(QObject):
 
 @contextmanager
 def stray_windows(app: QApplication) -> Iterator[list[str]]:
-    """Yield a list that collects such widgets. A panel that a test shows by itself is none: it stays a window."""
+    """Yield a list that collects widgets shown before being parented. Widgets that stay top-level are ignored."""
     watcher = _Watcher()
     app.installEventFilter(watcher)
     try:

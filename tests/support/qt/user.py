@@ -1,7 +1,7 @@
-"""Mouse and keyboard for the tests of the window.
+"""Simulated mouse and keyboard input for GUI tests.
 
-Events are sent to the top-level window, at the place where a control is drawn. So Qt finds their receiver as it does
-for a user, and a control that is hidden, covered or disabled does not get them.
+Events are sent to the top-level window at the control's position, so Qt routes them like real input. Hidden, covered or
+disabled controls do not receive them.
 """
 
 from pathlib import Path
@@ -34,11 +34,11 @@ RIGHT = Qt.MouseButton.RightButton
 NO_MODIFIER = Qt.KeyboardModifier.NoModifier
 _INDICATOR_X = 8
 _MENU_MOTIONS = 8
-"""A menu ignores a click until the pointer has moved."""
+"""Number of mouse moves to send to a new menu, which ignores clicks until the cursor has moved."""
 
 
 def _place(widget: QWidget, at: QPoint | None) -> QPoint:
-    """Return a point of a widget, by default its middle, in its window. Fail if the widget is not drawn there."""
+    """Map `at` (by default, the widget's centre) to window coordinates. Fail if the widget is hidden or covered."""
     QApplication.sendPostedEvents()  # a pending layout may move it
     if at is None:
         at = widget.rect().center()
@@ -58,19 +58,19 @@ def click(
     button: Qt.MouseButton = LEFT,
     modifier: Qt.KeyboardModifier = NO_MODIFIER,
 ) -> None:
-    """Click a point of a widget, by default its middle."""
+    """Click a widget at position `at`, or at its centre by default."""
     place = _place(widget, at)
     QTest.mouseClick(widget.window().windowHandle(), button, modifier, place)
 
 
 def point(widget: QWidget, at: QPoint | None = None) -> None:
-    """Move the pointer to a point of a widget."""
+    """Move the cursor over a widget."""
     place = _place(widget, at)
     QTest.mouseMove(widget.window().windowHandle(), place)
 
 
 def leave(widget: QWidget) -> None:
-    """Move the pointer out of the window of a widget."""
+    """Move the cursor out of the widget's window."""
     QApplication.sendEvent(widget.window().windowHandle(), QEvent(QEvent.Type.Leave))
 
 
@@ -80,7 +80,7 @@ def double_click(widget: QWidget, at: QPoint | None = None) -> None:
 
 
 def turn_wheel(widget: QWidget, notches: int, at: QPoint | None = None) -> None:
-    """Turn the wheel away from the user, by default over the middle of a widget."""
+    """Scroll the mouse wheel over a widget. Positive `notches` scroll up."""
     place = QPointF(widget.rect().center() if at is None else at)
     turn = QPoint(0, 120 * notches)
     nothing = Qt.MouseButton.NoButton, NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
@@ -88,13 +88,13 @@ def turn_wheel(widget: QWidget, notches: int, at: QPoint | None = None) -> None:
 
 
 def click_row(view: QAbstractItemView, index: QModelIndex, button: Qt.MouseButton = LEFT) -> None:
-    """Scroll to a row, and click its middle."""
+    """Scroll to a row and click its centre."""
     view.scrollTo(index)
     click(view.viewport(), (view.visualRect(index) & view.viewport().rect()).center(), button)
 
 
 def links(text: QTextBrowser) -> dict[str, int]:
-    """Return the targets of all links, each with the position of its first character."""
+    """Map each link target to the position of the link's first character."""
     found: dict[str, int] = {}
     block = text.document().begin()
     while block.isValid():
@@ -106,7 +106,7 @@ def links(text: QTextBrowser) -> dict[str, int]:
 
 
 def click_link(text: QTextBrowser, target: str) -> None:
-    """Scroll to the first link whose target begins like this, and click it."""
+    """Scroll to the first link whose URL starts with `target`, and click it."""
     QApplication.sendPostedEvents()
     cursor = QTextCursor(text.document())
     cursor.setPosition(next(at for link, at in links(text).items() if link.startswith(target)))
@@ -116,7 +116,7 @@ def click_link(text: QTextBrowser, target: str) -> None:
 
 
 def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
-    """Click through an open menu, or the menu bar of a window. Each title is the beginning of an entry's text."""
+    """Click through an open menu or a window's menu bar, matching `titles` to items by prefix."""
     current: QMenu | QMenuBar = menu.menuBar() if isinstance(menu, QMainWindow) else menu
     for title in titles:
         entries: list[QAction] = [
@@ -131,7 +131,7 @@ def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
 
 
 def choose_action(action: QAction) -> None:
-    """Click through the menu bar to the entry of an action."""
+    """Trigger an action by clicking through the menu bar."""
     holder = next(owner for owner in action.associatedObjects() if isinstance(owner, QMenu | QMenuBar))
     if isinstance(holder, QMenu):
         choose_action(holder.menuAction())
@@ -139,7 +139,7 @@ def choose_action(action: QAction) -> None:
 
 
 def press(widget: QWidget, keys: str) -> None:
-    """Press keys such as `Ctrl+W` or `Esc` in the window of a widget. Shortcuts apply, and then the focus."""
+    """Press keys such as `Ctrl+W` or `Esc` in the widget's window. Shortcuts take priority over the focused widget."""
     window = widget.window()
     if not window.isActiveWindow() and QApplication.activePopupWidget() is None:
         window.activateWindow()
@@ -155,7 +155,7 @@ def fill(field: QWidget, text: str) -> None:
 
 
 def choose_in(menu: QMenu, *titles: str) -> None:
-    """Open a menu that the test has built, and click through it."""
+    """Pop up a standalone menu and click through it."""
     menu.popup(QPoint())
     for y in range(_MENU_MOTIONS):
         point(menu, QPoint(_INDICATOR_X, y))
@@ -182,12 +182,12 @@ def pick_file(dialog: QFileDialog, path: Path) -> None:
 
 
 def answer(parent: QWidget, text: str) -> None:
-    """Click a button of the message box that a widget has opened."""
+    """Click the button labelled `text` in the parent's open message box."""
     (box,) = (found for found in parent.findChildren(QMessageBox) if found.isVisible())
     click(next(button for button in box.buttons() if button.text().replace("&", "") == text))
 
 
 async def opened(parent: QWidget, kind: type[W]) -> W:
-    """Wait until a child of this kind, such as a dialog, is visible, and return it."""
+    """Wait for a visible child of type `kind`, such as a dialog, and return it."""
     await until(lambda: any(child.isVisible() for child in parent.findChildren(kind)))
     return next(child for child in parent.findChildren(kind) if child.isVisible())
