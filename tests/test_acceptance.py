@@ -1,7 +1,9 @@
 """Acceptance tests: launch the app, run the demo, connect to a gateway, and export the timeline.
 
 Read these first. They drive the real window with mouse and keyboard, and talk to a gateway over real sockets.
-`SpecServer` sends the example messages from the Helios WebSocket guide.
+`SpecServer` sends the example messages from the Helios protocol docs.
+
+`await until(condition)` is an assertion: it fails the test if the condition never becomes true.
 """
 
 import csv
@@ -19,7 +21,6 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.export.formats import Format
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.qt.app.cluster_manager import ClusterManager
-from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.subscriptions.toggles import TopicSwitch
 from helios_desktop.qt.window.main_window import MainWindow
@@ -29,159 +30,182 @@ from tests.support.qt.user import choose, click, fill, opened, press
 from tests.support.spec_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, SpecServer, spec_server
 from tests.support.waiting import until
 
-
-@pytest.fixture
-async def program(tmp_path: Path) -> AsyncIterator[ClusterManager]:
-    """Run the app's backend in a temporary folder, without a keyring."""
-    program = program_in(tmp_path)
-    yield program
-    await program.fleet.end()
+LOG_PREFIX_LENGTH = len("2024/01/15 10:30:00 ")
 
 
 @pytest.fixture
-async def host(qapp: QApplication, program: ClusterManager, tmp_path: Path) -> AsyncIterator[WindowHost]:
-    """Open the main window, `host.window`, on its start page."""
+async def manager(tmp_path: Path) -> AsyncIterator[ClusterManager]:
+    """Run the app's backend in a temporary directory, without a keyring."""
+    manager = program_in(tmp_path)
+    yield manager
+    await manager.fleet.end()
+
+
+@pytest.fixture
+async def window(qapp: QApplication, manager: ClusterManager, tmp_path: Path) -> AsyncIterator[MainWindow]:
+    """Open the main window on its start page."""
     layout = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
-    async with open_window(qapp, program, layout, tmp_path) as host:
-        yield host
+    async with open_window(qapp, manager, layout, tmp_path) as host:
+        yield host.window
 
 
 @pytest.fixture
-async def guide(host: WindowHost) -> AsyncIterator[SpecServer]:
-    """Connect to the guide's server, as a user does."""
-    window = host.window
+async def server(window: MainWindow) -> AsyncIterator[SpecServer]:
+    """Start a gateway and connect to it through the Connect dialog."""
     async with spec_server() as server:
         click(window.start_page.connect_)
         dialog = await opened(window, ConnectDialog)
-        form = dialog.form
-        for field, text in ((form.address, server.url), (form.username, USERNAME), (form.password, PASSWORD)):
-            fill(field, text)
+        fill(dialog.form.address, server.url)
+        fill(dialog.form.username, USERNAME)
+        fill(dialog.form.password, PASSWORD)
         click(dialog.accept_button)
-        await until(lambda: window.panels.header.headline.text == "node1 is leader in term 5")
+        await until(lambda: headline(window) == "node1 is leader in term 5")
         yield server
 
 
-def details(window: MainWindow, node: str) -> str:
+def headline(window: MainWindow) -> str:
+    """Return the cluster status shown at the top of the window."""
+    return window.panels.header.headline.text
+
+
+def open_node_details(window: MainWindow, node: str) -> str:
+    """Click a node's card and return the text of its details panel."""
     click(window.panels.nodes.cards[node])
     window.throttle.refresh()
     return plain(window.panels.node.text.toPlainText())
 
 
-async def push_examples(guide: SpecServer, window: MainWindow) -> None:
-    changes: dict[str, dict[str, object]] = {
+async def push_examples(server: SpecServer, window: MainWindow) -> None:
+    """Send every example message, and wait until the window shows the last one."""
+    status_changes: dict[str, dict[str, object]] = {
         "peer_change": {"peers": ["node2", "node3", "node4"]},
         "state_change": {"term": 6},
     }
     for message_type, data in EXAMPLES.items():
-        # The regular status can be sent during any `await`, and must never contradict an earlier message.
-        guide.status |= changes.get(message_type, {})
-        await guide.push(message_type, data)
-    await until(lambda: window.panels.header.headline.text == "node1 is leader in term 6")
+        # The periodic status may be sent during any `await`, so keep it consistent with the messages.
+        server.status |= status_changes.get(message_type, {})
+        await server.push(message_type, data)
+    await until(lambda: headline(window) == "node1 is leader in term 6")
 
 
-async def test_launch_offers_the_demo_and_a_connection(host: WindowHost) -> None:
-    window = host.window
+async def test_launch_and_quit(window: MainWindow) -> None:
     await until(lambda: window.start_page.headline[0] == "Helios Desktop")
     assert window.start_page.demo.isVisible()
     assert window.start_page.connect_.isVisible()
+
     press(window, "Ctrl+Q")
     await window.wait_closed()
 
 
-async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, program: ClusterManager) -> None:
-    window = host.window
-    panels = host.window.panels
-    program.demo_options = DemoOptions(seed=1, speed=5)
+async def test_demo_failover(window: MainWindow, manager: ClusterManager) -> None:
+    panels = window.panels
+    manager.demo_options = DemoOptions(seed=1, speed=5)
+
+    # The demo starts with a healthy cluster.
     click(window.start_page.demo)
-    await until(lambda: panels.header.headline.text == "Healthy")
+    await until(lambda: headline(window) == "Healthy")
     await until(lambda: len(panels.charts.graphs[0].lines) == 2)
     assert panels.charts.graphs[0].definition.title == "Latency p99"
-    leader = window.view.health.leader
+
+    # Stopping the leader triggers an election.
+    old_leader = window.view.health.leader
     click(panels.demo.leader)
-    await until(lambda: panels.header.headline.text == f"{leader} is down")
-    await until(lambda: f"{leader}, the leader, is down" in timeline(window))
+    await until(lambda: headline(window) == f"{old_leader} is down")
+    await until(lambda: f"{old_leader}, the leader, is down" in timeline(window))
     await until(lambda: f"{window.view.health.leader} became leader" in timeline(window))
 
 
-async def test_connect_shows_each_field_of_each_message(guide: SpecServer, host: WindowHost) -> None:
-    window = host.window
-    panels = host.window.panels
+async def test_demo_start_failure_shows_error(window: MainWindow, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(socket.socket, "listen", Mock(side_effect=OSError(errno.EMFILE, "Too many open files")))
+
+    click(window.start_page.demo)
+
+    await until(window.panels.banner.isVisible)
+    assert window.panels.banner.text.startswith("The demo cluster cannot start: ")
+
+
+async def test_all_message_fields_are_shown(server: SpecServer, window: MainWindow) -> None:
+    panels = window.panels
     assert "The state of node2 and node3 is unknown." in panels.header.headline.sentence
-    await push_examples(guide, window)
+
+    await push_examples(server, window)
+
+    # Events appear in the timeline.
     await until(lambda: "became leader, term 6" in timeline(window))
-    for row in (
-        "node1 took a snapshot at index 1000: 1.05 MB in 150 ms",
-        "node4 was added to the cluster (address localhost:8004)",
-        "node1 reported an error: Failed to retrieve cluster status",
-    ):
-        assert row in timeline(window)
+    assert "node1 took a snapshot at index 1000: 1.05 MB in 150 ms" in timeline(window)
+    assert "node4 was added to the cluster (address localhost:8004)" in timeline(window)
+    assert "node1 reported an error: Failed to retrieve cluster status" in timeline(window)
     assert "stopped" not in timeline(window)
 
+    # The first graph shows latency.
     await until(lambda: bool(panels.charts.graphs[0].lines))
-    latency = panels.charts.graphs[0]
-    assert {line.line.name: line.last[1] for line in latency.lines} == {"avg": 2.5, "min": 1, "max": 10}
-    assert "append_entries" in latency.definition.title
-    metric = "metric:counter:request_count"
-    await until(lambda: metric in panels.charts.selection.graphs)
-    assert "Total number of requests" in panels.charts.selection.graphs[metric].definition.caption
+    latency_graph = panels.charts.graphs[0]
+    latest_values = {series.line.name: series.last[1] for series in latency_graph.lines}
+    assert latest_values == {"avg": 2.5, "min": 1, "max": 10}
+    assert "append_entries" in latency_graph.definition.title
 
+    # The custom metric gets its own graph.
+    metric_key = "metric:counter:request_count"
+    await until(lambda: metric_key in panels.charts.selection.graphs)
+    assert "Total number of requests" in panels.charts.selection.graphs[metric_key].definition.caption
+
+    # The new peer gets a node card.
     assert list(panels.nodes.cards) == ["node1", "node2", "node3", "node4"]
     assert "localhost:8004" in panels.nodes.cards["node4"].card.text
-    shown = details(window, "node1")
-    for value in (
-        "Role Leader",
-        "Term 6",
-        "Commit index 1 000",
-        "Last applied 1 000",
-        "Uptime 1 d",
-        "Total uptime 5 d",
-        "Sessions 5",
-        "Snapshot at 1 000 (term 5, 1.05 MB)",
-        "append_entries avg 2.5 ms, min 1 ms, max 10 ms; 1 000 RPCs",
-        "request_count 1 500 (counter) Total number of requests",
-    ):
-        assert value in shown
+
+    # The details panel lists everything that the node reported.
+    details = open_node_details(window, "node1")
+    assert "Role Leader" in details
+    assert "Term 6" in details
+    assert "Commit index 1 000" in details
+    assert "Last applied 1 000" in details
+    assert "Uptime 1 d" in details
+    assert "Total uptime 5 d" in details
+    assert "Sessions 5" in details
+    assert "Snapshot at 1 000 (term 5, 1.05 MB)" in details
+    assert "append_entries avg 2.5 ms, min 1 ms, max 10 ms; 1 000 RPCs" in details
+    assert "request_count 1 500 (counter) Total number of requests" in details
 
 
-async def test_subscription_toggle_reaches_the_server(guide: SpecServer, host: WindowHost) -> None:
-    click(host.window.panels.header.subscriptions)
-    click(next(row for row in host.window.findChildren(TopicSwitch) if row.accessibleName() == "Latency"))
-    wanted = {topic.value: topic is not Topic.LATENCY for topic in Topic}
-    await until(lambda: guide.subscriptions[-1][1] == wanted)
+async def test_topic_toggle_updates_subscription(server: SpecServer, window: MainWindow) -> None:
+    click(window.panels.header.subscriptions)
+    latency_switch = next(switch for switch in window.findChildren(TopicSwitch) if switch.accessibleName() == "Latency")
+
+    click(latency_switch)
+
+    all_but_latency = {topic.value: topic is not Topic.LATENCY for topic in Topic}
+    await until(lambda: server.subscriptions[-1][1] == all_but_latency)
 
 
-async def test_export_has_each_field_of_each_message(guide: SpecServer, host: WindowHost, tmp_path: Path) -> None:
-    window = host.window
-    await push_examples(guide, window)
+async def test_all_message_fields_are_exported(server: SpecServer, window: MainWindow, tmp_path: Path) -> None:
+    await push_examples(server, window)
 
-    _meta, *events = map(json.loads, (await export(window, Format.EVENTS, tmp_path / "a.jsonl")).splitlines())
-    exported = {event["type"]: event for event in reversed(events)}
+    # JSON Lines: a metadata line, then one event per line.
+    jsonl_text = await export(window, Format.EVENTS, tmp_path / "events.jsonl")
+    _metadata, *events = map(json.loads, jsonl_text.splitlines())
+    first_events = {event["type"]: event for event in reversed(events)}
     for message_type, data in EXAMPLES.items():
-        assert exported[message_type]["timestamp"] == TIMESTAMP
-        assert exported[message_type]["data"].items() >= data.items()
+        assert first_events[message_type]["timestamp"] == TIMESTAMP
+        assert first_events[message_type]["data"].items() >= data.items()
 
-    log = await export(window, Format.LOG, tmp_path / "a.log")
-    logged = {message["type"]: message for message in (json.loads(line[20:]) for line in log.splitlines()[::-1])}
-    assert {message_type: logged[message_type]["data"] for message_type in EXAMPLES} == EXAMPLES
-    assert logged["state_change"]["node"] == "node1"
+    # Log: each line is a timestamp followed by a JSON message.
+    log_text = await export(window, Format.LOG, tmp_path / "events.log")
+    messages = [json.loads(line[LOG_PREFIX_LENGTH:]) for line in log_text.splitlines()]
+    first_messages = {message["type"]: message for message in reversed(messages)}
+    assert {message_type: first_messages[message_type]["data"] for message_type in EXAMPLES} == EXAMPLES
+    assert first_messages["state_change"]["node"] == "node1"
 
-    rows = csv.DictReader((await export(window, Format.CSV, tmp_path / "a.csv")).splitlines())
-    summaries = {row["type"]: plain(row["summary"]) for row in rows}
+    # CSV: each row has a human-readable summary.
+    csv_text = await export(window, Format.CSV, tmp_path / "events.csv")
+    summaries = {row["type"]: plain(row["summary"]) for row in csv.DictReader(csv_text.splitlines())}
     assert summaries.keys() >= EXAMPLES.keys()
     assert summaries["state_change"] == "node1 became leader, term 6"
 
 
-async def test_disconnect_closes_the_socket_until_reconnect(guide: SpecServer, host: WindowHost) -> None:
-    window = host.window
+async def test_disconnect_and_reconnect(server: SpecServer, window: MainWindow) -> None:
     choose(window, "Cluster", "Disconnect")
-    await until(lambda: not guide.sockets)
-    await until(lambda: window.panels.header.headline.text == "Disconnected")
+    await until(lambda: not server.sockets)
+    await until(lambda: headline(window) == "Disconnected")
+
     click(window.panels.header.reconnect)
-    await until(lambda: len(guide.sockets) == 1)
-
-
-async def test_demo_without_a_port_says_why(host: WindowHost, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(socket.socket, "listen", Mock(side_effect=OSError(errno.EMFILE, "Too many open files")))
-    click(host.window.start_page.demo)
-    await until(host.window.panels.banner.isVisible)
-    assert host.window.panels.banner.text.startswith("The demo cluster cannot start: ")
+    await until(lambda: len(server.sockets) == 1)

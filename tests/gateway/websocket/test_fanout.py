@@ -1,4 +1,4 @@
-"""The fan-out: every message is either delivered in order, or reported as dropped."""
+"""Tests for the fan-out: every message is either delivered in order or reported as dropped."""
 
 import asyncio
 import json
@@ -19,13 +19,14 @@ from helios_gateway.websocket.fanout import Channel
 from helios_protocol.message_types import topic_of
 from helios_protocol.topics import Topic
 
-BOUND, LONGEST = 1_000, 2_000
+MAX_UNSENT_BYTES = 1_000
+MAX_PADDING = 2_000
 STEPS = st.lists(
     st.tuples(
         st.sampled_from(["publish", "publish", "publish", "subscribe", "pong", "read", "resume"]),
         st.integers(0, 2),
         st.sampled_from(["status", "state_change", "peer_change", "error"]),
-        st.sampled_from([0, 300, LONGEST]),
+        st.sampled_from([0, 300, MAX_PADDING]),
         st.frozensets(st.sampled_from(Topic)),
     ),
     min_size=30,
@@ -35,91 +36,101 @@ STEPS = st.lists(
 
 @dataclass
 class _Reader:
-    """The far end of a socket. `due` has the marks of the messages that it should get."""
+    """A fake WebSocket peer. Each published message has a unique mark; pongs have None."""
 
     since: int = 0
-    due: list[int | None] = field(default_factory=list)
-    got: list[bytes] = field(default_factory=list)
+    expected_marks: list[int | None] = field(default_factory=list)
+    payloads: list[bytes] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         self.client = Client(cast("web.WebSocketResponse", self), Mock(), "node1", "node1", "sid")
 
     async def send_frame(self, payload: bytes, _kind: WSMsgType) -> None:
-        self.got.append(payload)
+        self.payloads.append(payload)
 
     async def read_all(self, channel: Channel) -> None:
+        """Drain the client's queue, and assert that every expected message arrived or was reported lost."""
         if self.client.lost:
             channel.report_loss(self.client)
-        writing = asyncio.create_task(self.client.write())
+        write_task = asyncio.create_task(self.client.write())
         await asyncio.sleep(0)
-        writing.cancel()
-        await asyncio.wait([writing])
-        last = self.since
-        place = 0
-        for message in map(json.loads, self.got):
+        write_task.cancel()
+        await asyncio.wait([write_task])
+
+        last_seq = self.since
+        index = 0
+        for message in map(json.loads, self.payloads):
             data = message.get("data", {})
             if "lost" in data:
-                assert message["prev"] > last  # `prev` shows the gap too
+                assert message["prev"] > last_seq  # `prev` shows the gap too
             else:
-                assert data.get("mark") == self.due[place]
-                assert message["prev"] == last
+                assert data.get("mark") == self.expected_marks[index]
+                assert message["prev"] == last_seq
             assert message["seq"] > message["prev"]
-            last = message["seq"]
-            place = place + data.get("lost", 1)
-        assert place == len(self.due)
+            last_seq = message["seq"]
+            index += data.get("lost", 1)
+        assert index == len(self.expected_marks)
         assert self.client.unsent_bytes == 0
 
 
-async def take_steps(steps: list[Any]) -> None:
+async def run_steps(steps: list[Any]) -> None:
+    """Apply the steps to three slow readers, while a fourth keeps up and must never lose a message."""
     envelopes = Envelopes("boot", lambda: 0)
     metrics = Metrics()
-    channel = Channel(envelopes, Limits(unsent_bytes=BOUND), metrics)
-    fast, *slow = everyone = [_Reader() for _ in range(4)]
-    channel.clients.update(reader.client for reader in everyone)
-    published: dict[int, int] = {}
-    for mark, (step, place, message_type, size, topics) in enumerate(steps):
-        reader = slow[place]
+    channel = Channel(envelopes, Limits(unsent_bytes=MAX_UNSENT_BYTES), metrics)
+    fast_reader, *slow_readers = all_readers = [_Reader() for _ in range(4)]
+    channel.clients.update(reader.client for reader in all_readers)
+    seq_by_mark: dict[int, int] = {}
+
+    for mark, (step, index, message_type, size, topics) in enumerate(steps):
+        reader = slow_readers[index]
         if step == "publish":
             channel.publish(message_type, {"mark": mark, "padding": "x" * size})
-            published[mark] = envelopes.last
-            for other in (other for other in (fast, *slow) if topic_of(message_type) in {None, *other.client.topics}):
-                other.due.append(mark)
+            seq_by_mark[mark] = envelopes.last
+            for recipient in (fast_reader, *slow_readers):
+                if topic_of(message_type) in {None, *recipient.client.topics}:
+                    recipient.expected_marks.append(mark)
         elif step == "subscribe":
             reader.client.topics = topics
         elif step == "pong":
-            reader.due.append(None)
+            reader.expected_marks.append(None)
             channel.send(reader.client, "pong", None)
         elif step == "read":
             await reader.read_all(channel)
         else:
-            seq = json.loads(reader.got[-1])["seq"] if reader.got else reader.since
-            slow[place] = new = _Reader(seq, [known for known, number in published.items() if number > seq])
-            channel.clients ^= {reader.client, new.client}
-            assert channel.replay(new.client, seq)
-            everyone.append(new)
-            await new.read_all(channel)
-        assert not fast.client.lost
-        assert all(client.unsent_bytes < BOUND + LONGEST + 400 for client in channel)
-        await fast.read_all(channel)
-    for reader in everyone:
+            seq = json.loads(reader.payloads[-1])["seq"] if reader.payloads else reader.since
+            missed_marks: list[int | None] = [old_mark for old_mark, old_seq in seq_by_mark.items() if old_seq > seq]
+            slow_readers[index] = new_reader = _Reader(seq, missed_marks)
+            channel.clients ^= {reader.client, new_reader.client}
+            assert channel.replay(new_reader.client, seq)
+            all_readers.append(new_reader)
+            await new_reader.read_all(channel)
+
+        assert not fast_reader.client.lost
+        assert all(client.unsent_bytes < MAX_UNSENT_BYTES + MAX_PADDING + 400 for client in channel)
+        await fast_reader.read_all(channel)
+
+    for reader in all_readers:
         await reader.read_all(channel)
-    sent = [payload for reader in everyone for payload in reader.got]
-    assert metrics.delivered == len(sent)
-    assert metrics.bytes_out == sum(map(len, sent))
+    payloads = [payload for reader in all_readers for payload in reader.payloads]
+    assert metrics.delivered == len(payloads)
+    assert metrics.bytes_out == sum(map(len, payloads))
 
 
 @pytest.mark.slow
 @given(STEPS)
-def test_clients_get_subscribed_messages_in_order_and_the_count_of_dropped_ones(steps: list[Any]) -> None:
-    asyncio.run(take_steps(steps))
+def test_messages_are_delivered_or_reported_lost(steps: list[Any]) -> None:
+    asyncio.run(run_steps(steps))
 
 
-def test_resuming_fails_if_messages_are_no_longer_in_the_buffer() -> None:
+def test_replay_fails_after_eviction() -> None:
     channel = Channel(Envelopes("boot", lambda: 0), Limits(ring_messages=2), Metrics())
     client = _Reader().client
     for _ in range(4):
         channel.publish("error", {})
+
     assert channel.replay(client, 1) is False
     assert client.unsent_bytes == 0
+
     assert channel.replay(client, 2) is True
     assert client.prev == 4

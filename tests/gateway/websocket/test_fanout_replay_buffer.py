@@ -1,4 +1,4 @@
-"""The replay buffer has no gaps, and stays within its limits."""
+"""Tests for the replay buffer and for parsing resume points."""
 
 import pytest
 from hypothesis import given
@@ -19,33 +19,38 @@ def _size(messages: list[EncodedMessage]) -> int:
     max_messages=st.integers(0, 20),
     complete_after=st.integers(0, 5),
 )
-def test_replay_buffer_returns_all_later_messages_or_none(
+def test_replay_is_complete_or_none(
     sizes: list[tuple[int, int]], max_bytes: int, max_messages: int, complete_after: int
 ) -> None:
-    ring = ReplayBuffer(max_bytes, max_messages, complete_after)
-    published: list[EncodedMessage] = []
+    buffer = ReplayBuffer(max_bytes, max_messages, complete_after)
+    messages: list[EncodedMessage] = []
     seq = complete_after
+
+    # The buffer stays within its limits.
     for step, size in sizes:
         seq += step
-        published.append(EncodedMessage(Topic.STATUS, seq, b"x" * size))
-        ring.append(published[-1])
-        assert ring._bytes <= max_bytes
-        assert len(ring._messages) <= max_messages
-    for asked in range(seq + 2):
-        result = ring.after(asked)
-        if result is None:
-            assert asked < ring.complete_after
+        messages.append(EncodedMessage(Topic.STATUS, seq, b"x" * size))
+        buffer.append(messages[-1])
+        assert buffer._bytes <= max_bytes
+        assert len(buffer._messages) <= max_messages
+
+    # A replay never has gaps.
+    for since in range(seq + 2):
+        replay = buffer.after(since)
+        if replay is None:
+            assert since < buffer.complete_after
         else:
-            assert result == [message for message in published if message.seq > asked]
-    kept = published[len(published) - len(ring._messages) :]
-    assert ring._bytes == _size(kept)
-    # It drops no more than necessary: one more message would exceed a limit.
-    if len(kept) < len(published):
-        one_more = published[len(published) - len(kept) - 1 :]
+            assert replay == [message for message in messages if message.seq > since]
+
+    buffered_messages = messages[len(messages) - len(buffer._messages) :]
+    assert buffer._bytes == _size(buffered_messages)
+    # The buffer evicts no more than necessary: one more message would exceed a limit.
+    if len(buffered_messages) < len(messages):
+        one_more = messages[len(messages) - len(buffered_messages) - 1 :]
         assert len(one_more) > max_messages or _size(one_more) > max_bytes
-        assert ring.complete_after == one_more[0].seq
+        assert buffer.complete_after == one_more[0].seq
     else:
-        assert ring.complete_after == complete_after
+        assert buffer.complete_after == complete_after
 
 
 @given(st.from_regex(r"[0-9A-Za-z_-]{1,64}", fullmatch=True), st.integers(0, 10**18 - 1))
@@ -61,6 +66,11 @@ def test_invalid_resume_point_is_none(text: str) -> None:
 
 
 @given(st.text())
-def test_parsing_a_resume_point_never_raises(text: str) -> None:
-    found = parse_since(text)
-    assert found is None or f"{found.boot}:{found.seq}" == text or text.partition(":")[2].startswith("0")
+def test_parse_since_never_raises(text: str) -> None:
+    resume_point = parse_since(text)
+
+    assert (
+        resume_point is None
+        or f"{resume_point.boot}:{resume_point.seq}" == text
+        or text.partition(":")[2].startswith("0")
+    )

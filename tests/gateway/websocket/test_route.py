@@ -1,4 +1,4 @@
-"""The WebSocket: its messages, its requests and its close codes."""
+"""Tests for the WebSocket endpoint: messages, client requests and close codes."""
 
 import asyncio
 import itertools
@@ -38,22 +38,24 @@ SPEC_DATA["status_update"] = SPEC_DATA["status"]
 QUICK = Limits(status_s=0.05, latency_s=0.05, uptime_s=0.05, sweep_s=0.02)
 
 
-def subscribe(**wanted: object) -> str:
-    return json.dumps({"type": "subscribe", "data": wanted})
+def subscribe(**topics: object) -> str:
+    return json.dumps({"type": "subscribe", "data": topics})
 
 
-async def test_messages_have_the_documented_keys_and_types() -> None:
+async def test_messages_match_protocol_docs() -> None:
     async with serving(seed=3, is_stable=True, limits=QUICK, speed=50.0) as served:
-        seen: dict[str, dict[str, Any]] = {}
+        first_by_type: dict[str, dict[str, Any]] = {}
 
         async def collect(ws: aiohttp.ClientWebSocketResponse[bool]) -> None:
             async for frame in ws:
                 message = json.loads(frame.data)
                 assert message["type"] != "latency" or message["data"]["aggregated"]
-                seen.setdefault(message["type"], message)
+                first_by_type.setdefault(message["type"], message)
 
         sockets = [await served.open(node) for node in ("node1", "node2", "node3")]
         readers = [asyncio.create_task(collect(ws)) for ws in sockets]
+
+        # Trigger every message type.
         await sockets[0].send_str('{"type":"ping"}')
         await served.fault(fault="add")
         for node in ("node1", "node2", "node3"):
@@ -62,42 +64,46 @@ async def test_messages_have_the_documented_keys_and_types() -> None:
         await served.fault(fault="transfer")
         await served.fault(fault="step", seconds=5)
         await served.fault(fault="stop", node="node3")
-        wanted = {*SPEC_DATA, "latency", "custom_metrics", "pong"}
-        await until(lambda: seen.keys() == wanted)
+        expected_types = {*SPEC_DATA, "latency", "custom_metrics", "pong"}
+        await until(lambda: first_by_type.keys() == expected_types)
         for reader in readers:
             reader.cancel()
 
-    for message_type, message in seen.items():
+    for message_type, message in first_by_type.items():
         keys = {"type", "timestamp", "data", "boot", "simulated", "seq", "prev"} - (
             {"data"} if message_type == "pong" else set()
         )
         assert set(message) == keys
         if message_type in SPEC_DATA:
             assert {key: type(value) for key, value in message["data"].items()} == SPEC_DATA[message_type]
-    latency = seen["latency"]["data"]
+
+    latency = first_by_type["latency"]["data"]
     assert set(latency) == {"aggregated", "peers"}
-    guide_keys = {"count", "avg_value_ms", "min_value_ms", "max_value_ms"}
+    documented_keys = {"count", "avg_value_ms", "min_value_ms", "max_value_ms"}
     for stats in latency["aggregated"].values():
-        assert set(stats) == guide_keys | {"p50_value_ms", "p90_value_ms", "p99_value_ms"}
+        assert set(stats) == documented_keys | {"p50_value_ms", "p90_value_ms", "p99_value_ms"}
         assert stats["min_value_ms"] <= stats["p50_value_ms"] <= stats["p99_value_ms"] <= stats["max_value_ms"]
-    for metric in seen["custom_metrics"]["data"].values():
-        added = {"observations"} if metric["type"] == "histogram" else set()
-        assert set(metric) == {"type", "help", "value"} | added
+
+    for metric in first_by_type["custom_metrics"]["data"].values():
+        extra_keys = {"observations"} if metric["type"] == "histogram" else set()
+        assert set(metric) == {"type", "help", "value"} | extra_keys
 
 
-async def test_first_message_is_the_status_of_the_requested_node(served: Served) -> None:
+async def test_first_message_is_node_status(served: Served) -> None:
     for node in ("node1", "node2", "node3"):
         async with await served.open(node) as ws:
             message = await ws.receive_json(timeout=60)
             assert message["type"] == "status"
             assert message["data"]["node_id"] == node
             assert message["prev"] == 0
+
+    # The default node is node1.
     async with await served.open() as ws:
         assert (await ws.receive_json(timeout=60))["data"]["node_id"] == "node1"
 
 
 @pytest.mark.slow
-async def test_status_latency_and_uptime_are_sent_periodically() -> None:
+async def test_periodic_messages_repeat() -> None:
     async with serving(limits=QUICK) as served, await served.open() as ws:
         for _ in range(3):
             for message_type in ("status", "latency", "uptime"):
@@ -105,25 +111,28 @@ async def test_status_latency_and_uptime_are_sent_periodically() -> None:
 
 
 @pytest.mark.slow
-async def test_prev_names_the_previous_message() -> None:
+async def test_prev_links_to_previous_message() -> None:
     async with serving(limits=QUICK, speed=50.0) as served, await served.open() as ws:
         messages = [await ws.receive_json(timeout=60) for _ in range(20)]
+
         assert all(after["prev"] == before["seq"] for before, after in itertools.pairwise(messages))
         assert len({message["boot"] for message in messages}) == 1
 
 
-async def test_json_ping_gets_a_pong_without_data(served: Served) -> None:
+async def test_json_ping_gets_pong(served: Served) -> None:
     async with await served.open() as ws:
         first = await ws.receive_json(timeout=60)
+
         await ws.send_bytes(b'{"type":"ping","timestamp":"2024-01-15T10:30:00Z"}')
         pong = await ws.receive_json(timeout=60)
+
         assert pong["type"] == "pong"
         assert "data" not in pong
         assert pong["prev"] == first["seq"]
 
 
 @pytest.mark.parametrize(
-    ("frame", "says"),
+    ("frame", "expected_error"),
     [
         (subscribe(status="yes"), "data.status"),
         (subscribe(peer_changes=1), "data.peer_changes"),
@@ -135,80 +144,99 @@ async def test_json_ping_gets_a_pong_without_data(served: Served) -> None:
         ('{"type":5}', "type"),
     ],
 )
-async def test_invalid_request_gets_an_error_and_changes_nothing(served: Served, frame: str, says: str) -> None:
+async def test_invalid_request_gets_error(served: Served, frame: str, expected_error: str) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
+
         await ws.send_str(frame)
         error = await ws.receive_json(timeout=60)
         assert error["type"] == "error"
-        assert says in error["data"]["error"]
+        assert expected_error in error["data"]["error"]
+
+        # The subscription is unchanged.
         await served.fault(fault="heal")
         assert (await ws.receive_json(timeout=60))["type"] == "status_update"
 
 
-async def test_subscription_selects_topics_and_sends_the_status_immediately(served: Served) -> None:
+async def test_subscribe_filters_topics(served: Served) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
+
         await ws.send_str(subscribe(peer_changes=True))
         assert await ping(ws) == "pong"
+
+        # Neither a status change nor an unknown request produces a message now.
         await served.fault(fault="heal")
         await ws.send_str('{"type":"nonsense"}')
+
+        # Turning the status topic on sends a status immediately.
         await ws.send_str(subscribe(**dict.fromkeys(TOPICS, True)))
         update = await ws.receive_json(timeout=60)
         assert update["type"] == "status_update"
-        # It is already on, so no new status is sent.
+
+        # The status topic is already on, so no new status is sent.
         await ws.send_str(subscribe(status=True))
         assert await ping(ws) == "pong"
+
         await ws.send_str('{"type":"unsubscribe"}')
         await served.fault(fault="heal")
         assert await ping(ws) == "pong"
 
 
-async def test_stopped_node_sends_an_error_instead_of_its_status() -> None:
+async def test_stopped_node_sends_errors() -> None:
     async with serving(limits=replace(SLOW, status_s=0.05)) as served, await served.open("node2") as ws:
         await next_of(ws, "status")
+
         await served.fault(fault="stop", node="node2")
         error = await next_of(ws, "error")
         assert error["data"] == {"error": "Failed to retrieve cluster status", "node_stopped": True}
-        # In place of each status, and of the first one of a newcomer.
+
+        # The error replaces every periodic status, and a new client's initial status.
         assert (await ws.receive_json(timeout=60))["type"] == "error"
-        async with await served.open("node2") as other:
-            assert (await other.receive_json(timeout=60))["type"] == "error"
+        async with await served.open("node2") as new_ws:
+            assert (await new_ws.receive_json(timeout=60))["type"] == "error"
+
         await served.fault(fault="start", node="node2")
         assert (await next_of(ws, "status_update"))["data"]["node_id"] == "node2"
 
 
-async def test_fault_sends_one_status_update_to_each_client(served: Served) -> None:
-    async with await served.open("node1") as one, await served.open("node2") as two:
+async def test_fault_sends_one_update_per_client(served: Served) -> None:
+    async with await served.open("node1") as node1_ws, await served.open("node2") as node2_ws:
         for fault, types in (("stop", ["status_update", "error"]), ("start", ["status_update", "status_update"])):
-            for ws in (one, two):
+            for ws in (node1_ws, node2_ws):
                 await ws.receive_json(timeout=60)
                 await ws.send_str(subscribe(status=True))
+
             await served.fault(fault=fault, node="node2")
-            for ws, message_type in zip((one, two), types, strict=True):
+
+            for ws, message_type in zip((node1_ws, node2_ws), types, strict=True):
                 assert (await ws.receive_json(timeout=60))["type"] == message_type
                 assert await ping(ws) == "pong"
                 await ws.send_str("{}")
 
 
-async def test_removed_node_closes_its_sockets_and_is_not_found() -> None:
+async def test_removed_node_closes_sockets() -> None:
     async with serving(speed=50.0) as served, await served.open("node3") as ws:
         await served.fault(fault="remove", node="node3")
         async with asyncio.timeout(60):
             async for _ in ws:
                 pass
         assert ws.close_code == 4404
-        with pytest.raises(aiohttp.WSServerHandshakeError) as refused:
+
+        # New connections are rejected.
+        with pytest.raises(aiohttp.WSServerHandshakeError) as exc_info:
             await served.open("node3")
-        assert refused.value.status == 404
+        assert exc_info.value.status == 404
 
 
-async def test_pending_messages_are_sent_before_the_close_frame(served: Served) -> None:
+async def test_pending_messages_precede_close(served: Served) -> None:
     hub = served.gateway.hub
     async with await served.open() as ws:
         await next_of(ws, "status")
+
         hub.publish(NodeEvent("node1", PeerChange("node1", "removed", "localhost:8001")))
         hub.publish(NodeRemoved("node1"))
+
         assert (await ws.receive_json(timeout=60))["type"] == "peer_change"
         frame = await ws.receive(timeout=60)
         assert frame.type == aiohttp.WSMsgType.CLOSE
@@ -218,12 +246,13 @@ async def test_pending_messages_are_sent_before_the_close_frame(served: Served) 
 async def test_missing_pong_closes_the_socket() -> None:
     limits = replace(SLOW, ping_interval_s=0.05, pong_timeout_s=0.1)
     async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
-        kinds = []
+        frame_types = []
         async with asyncio.timeout(60):
             while (frame := await ws.receive()).type is not aiohttp.WSMsgType.CLOSE:
-                kinds.append(frame.type)
-                await ws.send_str('{"type":"ping"}')  # does not count
-        assert kinds.count(aiohttp.WSMsgType.PING) == 1
+                frame_types.append(frame.type)
+                await ws.send_str('{"type":"ping"}')  # a JSON ping does not count as a pong
+
+        assert frame_types.count(aiohttp.WSMsgType.PING) == 1
         assert frame.data == 4409
         assert frame.extra == "no pong"
 
@@ -231,25 +260,28 @@ async def test_missing_pong_closes_the_socket() -> None:
 async def test_pongs_keep_the_socket_open() -> None:
     limits = replace(SLOW, ping_interval_s=0.02, pong_timeout_s=60)
     async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
-        for _ in range(5):  # there is no second ping before the pong to the first
+        for _ in range(5):  # each ping is only sent once the previous one is answered
             async with asyncio.timeout(60):
                 while (frame := await ws.receive()).type is not aiohttp.WSMsgType.PING:
                     assert frame.type is aiohttp.WSMsgType.TEXT
             await ws.pong(frame.data)
 
 
-async def test_socket_is_closed_when_the_last_token_of_its_session_expires(served: Served) -> None:
+async def test_socket_closes_when_session_expires(served: Served) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
         served.clock.now_ns += 800 * 10**9
         body = {"refresh_token": served.refresh_token}
-        async with served.http.post(f"{served.url}/api/auth/refresh", json=body) as answer:
-            assert answer.status == 200
+        async with served.http.post(f"{served.url}/api/auth/refresh", json=body) as response:
+            assert response.status == 200
+
         # The first token has expired, but the session has not.
         served.clock.now_ns += 200 * 10**9
         assert await ping(ws) == "pong"
         with pytest.raises(TimeoutError):
             await ws.receive(timeout=0.1)
+
+        # The refreshed token expires too.
         served.clock.now_ns += 700 * 10**9
         frame = await ws.receive(timeout=60)
         assert frame.type is aiohttp.WSMsgType.CLOSE
@@ -257,19 +289,19 @@ async def test_socket_is_closed_when_the_last_token_of_its_session_expires(serve
         assert frame.extra == "token expired"
 
 
-async def test_failed_handshakes_have_the_errors_of_the_go_gateway(served: Served, captures: Path) -> None:
+async def test_handshake_errors_match_go_gateway(served: Served, captures: Path) -> None:
     cases = {case["case"]: case for case in json.loads((captures / "handshake_failures.json").read_text("utf-8"))}
-    good = served.headers["Authorization"]
-    token = good.removeprefix("Bearer ")
+    admin_header = served.headers["Authorization"]
+    token = admin_header.removeprefix("Bearer ")
     await served.log_in("viewer", "viewer123")
-    viewer = served.headers["Authorization"]
-    asked: dict[str, tuple[str, str, dict[str, str]]] = {
+    viewer_header = served.headers["Authorization"]
+    requests: dict[str, tuple[str, str, dict[str, str]]] = {
         "no_token": ("GET", "", UPGRADE),
         "empty_token_query": ("GET", "?token=", UPGRADE),
         "bad_token_query": ("GET", "?token=bad", UPGRADE),
         "bad_token_header": ("GET", "", UPGRADE | {"Authorization": "Bearer bad"}),
-        "readonly_role": ("GET", "", UPGRADE | {"Authorization": viewer}),
-        "bad_query_good_header": ("GET", "?token=bad", UPGRADE | {"Authorization": good}),
+        "readonly_role": ("GET", "", UPGRADE | {"Authorization": viewer_header}),
+        "bad_query_good_header": ("GET", "?token=bad", UPGRADE | {"Authorization": admin_header}),
         "lowercase_bearer": ("GET", "", UPGRADE | {"Authorization": f"bearer {token}"}),
         "raw_header_no_bearer": ("GET", "", UPGRADE | {"Authorization": token}),
         "basic_scheme": ("GET", "", UPGRADE | {"Authorization": "Basic YTpi"}),
@@ -279,15 +311,17 @@ async def test_failed_handshakes_have_the_errors_of_the_go_gateway(served: Serve
         "wrong_ws_version": ("GET", f"?token={token}", UPGRADE | {"Sec-WebSocket-Version": "12"}),
         "trailing_slash": ("GET", f"/?token={token}", UPGRADE),
     }
-    for name, (method, rest, headers) in asked.items():
-        status_line, body, fields = await _raw_request(served, method, f"/ws/cluster{rest}", headers)
+
+    for name, (method, suffix, headers) in requests.items():
+        status_line, body, fields = await _raw_request(served, method, f"/ws/cluster{suffix}", headers)
+
         case = cases[name]
         assert status_line == case["status_line"], name
         if " 101 " in status_line or " 405 " in status_line:
             continue
         assert body.partition(":")[0] == case["body"].partition(":")[0], name  # the rest is from Go's library
-        result = {field.split(":")[0].lower() for field in case["headers"]}
-        assert result <= {field.lower() for field in fields}, name
+        expected_headers = {field.split(":")[0].lower() for field in case["headers"]}
+        assert expected_headers <= {field.lower() for field in fields}, name
 
 
 async def _raw_request(served: Served, method: str, path: str, headers: dict[str, str]) -> tuple[str, str, list[str]]:

@@ -1,4 +1,4 @@
-"""`?since=BOOT:SEQ`: a client resumes after the last message, or gets an error if it cannot."""
+"""Tests for resuming a WebSocket stream with `?since=BOOT:SEQ`."""
 
 import itertools
 import json
@@ -19,33 +19,35 @@ def publish_peers(served: Served, *names: str, node: str = "node1") -> None:
         served.gateway.hub.publish(NodeEvent(node, PeerChange(name, "added", "localhost:8004")))
 
 
-async def came_back(served: Served, since: str, node: str = "node1") -> aiohttp.ClientWebSocketResponse[bool]:
+async def resume(served: Served, since: str, node: str = "node1") -> aiohttp.ClientWebSocketResponse[bool]:
     url = f"{served.url}/ws/cluster"
-    opened: aiohttp.ClientWebSocketResponse[bool] = await served.http.ws_connect(
+    ws: aiohttp.ClientWebSocketResponse[bool] = await served.http.ws_connect(
         url, params={"node": node, "since": since}, headers=served.headers
     )
-    return opened
+    return ws
 
 
-async def last_seen(served: Served, node: str = "node1") -> dict[str, Any]:
-    """Return the last message of a client that then disconnects."""
+async def connect_once(served: Served, node: str = "node1") -> dict[str, Any]:
+    """Connect, read the initial status, disconnect, and return the status."""
     async with await served.open(node) as ws:
         status: dict[str, Any] = await ws.receive_json(timeout=60)
         return status
 
 
-def where(message: dict[str, Any]) -> str:
+def resume_point(message: dict[str, Any]) -> str:
     return f"{message['boot']}:{message['seq']}"
 
 
-async def test_resuming_sends_missed_messages_before_the_status(served: Served) -> None:
-    before = await last_seen(served)
+async def test_resume_replays_before_status(served: Served) -> None:
+    last_message = await connect_once(served)
     publish_peers(served, "node4", "node5")
     publish_peers(served, "node6", node="node2")
     publish_peers(served, "node7")
-    async with await came_back(served, where(before)) as ws:
+
+    async with await resume(served, resume_point(last_message)) as ws:
         publish_peers(served, "node8")
-        messages = [before, *[await ws.receive_json(timeout=60) for _ in range(5)]]
+        messages = [last_message, *[await ws.receive_json(timeout=60) for _ in range(5)]]
+
     assert [message["type"] for message in messages[1:]] == [*["peer_change"] * 3, "status", "peer_change"]
     names = [message["data"]["peer_id"] for message in messages if message["type"] == "peer_change"]
     assert names == ["node4", "node5", "node7", "node8"]
@@ -53,49 +55,58 @@ async def test_resuming_sends_missed_messages_before_the_status(served: Served) 
     assert served.gateway.metrics.resumed == {"whole": 1}
 
 
-async def test_resuming_without_missed_messages_sends_the_status(served: Served) -> None:
-    before = await last_seen(served)
-    async with await came_back(served, where(before)) as ws:
+async def test_resume_with_nothing_missed(served: Served) -> None:
+    last_message = await connect_once(served)
+
+    async with await resume(served, resume_point(last_message)) as ws:
         status = await ws.receive_json(timeout=60)
+
     assert status["type"] == "status"
-    assert status["prev"] == before["seq"]
+    assert status["prev"] == last_message["seq"]
 
 
-async def test_missed_messages_differ_only_in_prev(served: Served) -> None:
+async def test_replayed_message_matches_original(served: Served) -> None:
     async with await served.open() as ws:
-        before = await ws.receive_json(timeout=60)
+        last_message = await ws.receive_json(timeout=60)
         publish_peers(served, "node4")
-        seen = await ws.receive_json(timeout=60)
-    async with await came_back(served, where(before)) as ws:
-        assert json.loads(await ws.receive_str(timeout=60)) == seen
+        original = await ws.receive_json(timeout=60)
+
+    async with await resume(served, resume_point(last_message)) as ws:
+        assert json.loads(await ws.receive_str(timeout=60)) == original
 
 
-async def test_client_can_resume_after_a_response_of_its_own(served: Served) -> None:
+async def test_resume_after_pong(served: Served) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
         await ws.send_str('{"type":"ping"}')
         pong = await ws.receive_json(timeout=60)
     publish_peers(served, "node4")
-    async with await came_back(served, where(pong)) as ws:
-        missed = await ws.receive_json(timeout=60)
-    assert missed["data"]["peer_id"] == "node4"
-    assert missed["prev"] == pong["seq"]
+
+    async with await resume(served, resume_point(pong)) as ws:
+        replayed_message = await ws.receive_json(timeout=60)
+
+    assert replayed_message["data"]["peer_id"] == "node4"
+    assert replayed_message["prev"] == pong["seq"]
 
 
-async def test_resumed_client_must_subscribe_again(served: Served) -> None:
-    before = await last_seen(served)
+async def test_subscribe_after_resume(served: Served) -> None:
+    last_message = await connect_once(served)
     publish_peers(served, "node4")
-    async with await came_back(served, where(before)) as ws:
+
+    # The replay is not filtered.
+    async with await resume(served, resume_point(last_message)) as ws:
         await ws.send_str('{"type":"subscribe","data":{"status":true}}')
         await ws.send_str('{"type":"ping"}')
         assert [(await ws.receive_json(timeout=60))["type"] for _ in range(3)] == ["peer_change", "status", "pong"]
+
+        # The new subscription applies to later messages.
         publish_peers(served, "node5")
         await served.fault(fault="heal")
         assert (await ws.receive_json(timeout=60))["type"] == "status_update"
 
 
 @pytest.mark.parametrize(
-    ("limits", "since", "says", "outcome"),
+    ("limits", "since", "reason", "outcome"),
     [
         (replace(SLOW, ring_messages=1), "{boot}:{seq}", "the messages after it are no longer available", "gone"),
         (replace(SLOW, ring_bytes=100), "{boot}:{seq}", "the messages after it are no longer available", "gone"),
@@ -103,14 +114,16 @@ async def test_resumed_client_must_subscribe_again(served: Served) -> None:
         (SLOW, "{boot}:999999", "this message does not exist yet", "gone"),
     ],
 )
-async def test_failed_resume_sends_an_error_first(limits: Limits, since: str, says: str, outcome: str) -> None:
+async def test_failed_resume_sends_an_error_first(limits: Limits, since: str, reason: str, outcome: str) -> None:
     async with serving(limits=limits) as served:
-        before = await last_seen(served)
+        last_message = await connect_once(served)
         publish_peers(served, "node4", "node5")
-        asked = since.format(**before)
-        async with await came_back(served, asked) as ws:
+        requested_point = since.format(**last_message)
+
+        async with await resume(served, requested_point) as ws:
             error, status = [await ws.receive_json(timeout=60) for _ in range(2)]
-        assert error["data"] == {"error": f"cannot resume after {asked.partition(':')[2]}: {says}"}
+
+        assert error["data"] == {"error": f"cannot resume after {requested_point.partition(':')[2]}: {reason}"}
         assert error["type"] == "error"
         assert error["prev"] == 0
         assert status["type"] == "status"
@@ -119,28 +132,32 @@ async def test_failed_resume_sends_an_error_first(limits: Limits, since: str, sa
 
 
 async def test_readded_node_has_a_new_replay_buffer(served: Served) -> None:
-    before = await last_seen(served, "node2")
+    last_message = await connect_once(served, "node2")
     served.gateway.hub.publish(NodeRemoved("node2"))
-    async with await came_back(served, where(before), "node2") as ws:
+
+    async with await resume(served, resume_point(last_message), "node2") as ws:
         assert (await ws.receive_json(timeout=60))["type"] == "status"
+
     publish_peers(served, "node4", node="node2")
-    async with await came_back(served, f"{before['boot']}:{before['seq'] - 1}", "node2") as ws:
+    async with await resume(served, f"{last_message['boot']}:{last_message['seq'] - 1}", "node2") as ws:
         assert "cannot resume" in (await ws.receive_json(timeout=60))["data"]["error"]
 
 
 @pytest.mark.parametrize("since", ["", "5", "boot:", ":5", "boot:-5", "boot:x", "boot:5:6"])
 async def test_invalid_since_is_rejected(served: Served, since: str) -> None:
     url = f"{served.url}/ws/cluster"
-    async with served.http.get(url, params={"since": since}, headers=served.headers) as answer:
-        assert answer.status == 400
-        assert (await answer.text()).startswith("since must be BOOT:SEQ")
+    async with served.http.get(url, params={"since": since}, headers=served.headers) as response:
+        assert response.status == 400
+        assert (await response.text()).startswith("since must be BOOT:SEQ")
 
 
-async def test_node_stopped_while_disconnected_is_reported_when_resuming(served: Served) -> None:
-    before = await last_seen(served, "node2")
+async def test_resume_replays_node_restart(served: Served) -> None:
+    last_message = await connect_once(served, "node2")
     await served.fault(fault="stop", node="node2")
     await served.fault(fault="start", node="node2")
-    async with await came_back(served, where(before), "node2") as ws:
+
+    async with await resume(served, resume_point(last_message), "node2") as ws:
         messages = [await ws.receive_json(timeout=60) for _ in range(3)]
+
     assert [message["type"] for message in messages] == ["error", "status_update", "status"]
-    assert messages[0]["prev"] == before["seq"]
+    assert messages[0]["prev"] == last_message["seq"]

@@ -1,32 +1,62 @@
-"""A chosen file is described, whatever it is."""
+"""Tests for the notes shown below the certificate and key file fields."""
 
 import time
 from datetime import UTC, datetime
 from pathlib import Path
+from typing import NamedTuple
 
+import pytest
 import trustme
 
 from helios_desktop.qt.connect.certificate_files import FileNote, describe_certificate, describe_key
 
 
-def test_each_mistake_with_a_file_is_named(tmp_path: Path) -> None:
+class PemFiles(NamedTuple):
+    """Paths to an expired client certificate, its key, a bundle of both, and an unrelated key."""
+
+    cert: str
+    key: str
+    bundle: str
+    other_key: str
+
+
+@pytest.fixture(scope="module")
+def files(tmp_path_factory: pytest.TempPathFactory) -> PemFiles:
+    folder = tmp_path_factory.mktemp("pem")
+    files = PemFiles(*(str(folder / name) for name in PemFiles._fields))
     ca = trustme.CA()
-    (cert, key, other, both) = (str(tmp_path / name) for name in ("cert", "key", "other", "both"))
     leaf = ca.issue_cert("one", common_name="ada", not_after=datetime(2020, 1, 1, tzinfo=UTC))
-    leaf.cert_chain_pems[0].write_to_path(cert)
-    leaf.private_key_pem.write_to_path(key)
-    leaf.private_key_and_cert_chain_pem.write_to_path(both)
-    ca.private_key_pem.write_to_path(other)
-    for path, text in {
-        cert: "ada, expired",
-        key: "A private key, not a PEM certificate",
-        str(tmp_path): "Not a file",
-        "a\0b": "Not a file name",
-    }.items():
-        assert describe_certificate(path, time.time(), is_client=True) == FileNote(
-            text, True, is_unreadable=path not in {cert, key}
-        )
-    assert describe_key(key, cert) == FileNote("Matches the client certificate", False)
-    assert describe_key("", both) == FileNote("In the file of the client certificate", False)
-    assert describe_key(other, cert) == FileNote("Does not match the client certificate", True)
-    assert describe_key(cert, cert) == FileNote("Not a PEM private key", True)
+    leaf.cert_chain_pems[0].write_to_path(files.cert)
+    leaf.private_key_pem.write_to_path(files.key)
+    leaf.private_key_and_cert_chain_pem.write_to_path(files.bundle)
+    ca.private_key_pem.write_to_path(files.other_key)
+    return files
+
+
+def certificate_note(path: str) -> FileNote:
+    return describe_certificate(path, time.time(), is_client=True)
+
+
+def test_invalid_certificate(files: PemFiles) -> None:
+    assert certificate_note(files.cert) == FileNote("ada, expired", is_problem=True)
+    assert certificate_note(files.key) == FileNote("A private key, not a PEM certificate", is_problem=True)
+
+
+def test_unreadable_certificate(tmp_path: Path) -> None:
+    assert certificate_note(str(tmp_path)) == FileNote("Not a file", is_problem=True, is_unreadable=True)
+    assert certificate_note("a\0b") == FileNote("Not a file name", is_problem=True, is_unreadable=True)
+
+
+def test_valid_key(files: PemFiles) -> None:
+    assert describe_key(files.key, files.cert) == FileNote("Matches the client certificate", is_problem=False)
+    assert describe_key("", files.bundle) == FileNote("In the file of the client certificate", is_problem=False)
+
+
+def test_mismatched_key(files: PemFiles) -> None:
+    note = describe_key(files.other_key, files.cert)
+
+    assert note == FileNote("Does not match the client certificate", is_problem=True)
+
+
+def test_certificate_given_as_key(files: PemFiles) -> None:
+    assert describe_key(files.cert, files.cert) == FileNote("Not a PEM private key", is_problem=True)

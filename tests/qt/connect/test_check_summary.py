@@ -1,4 +1,4 @@
-"""One verdict, and only the steps that ran, for all servers together."""
+"""Tests for summarizing a connection check across all servers."""
 
 import time
 from datetime import UTC, datetime, timedelta
@@ -21,7 +21,7 @@ from tests.support.qt.connection_checks import add_results
 
 
 def summary_of(addresses: str, step: CheckStep, failure: Failure, cert_file: str = "") -> CheckSummary:
-    """Return the summary of a test in which only the first server fails."""
+    """Summarize a check in which only the first server fails."""
     config = ClusterConfig("", parse_addresses(addresses), Credentials(), tls=Tls(cert_file=cert_file))
     check = ClusterCheck(config)
     for address in config.addresses:
@@ -29,19 +29,20 @@ def summary_of(addresses: str, step: CheckStep, failure: Failure, cert_file: str
     return summarise(check, time.time_ns())
 
 
-def test_a_host_that_is_down_is_a_warning_at_its_step() -> None:
+def test_one_host_down_is_a_warning() -> None:
     summary = summary_of("etcd://a,b,c", CheckStep.ADDRESS, Failure(Cause.UNREACHABLE, "No route to host"))
-    first, *others = summary.steps
+
+    port_step, *other_steps = summary.steps
     assert summary.title == "Ready to connect"
-    assert first.mark == Outcome.NOTE
-    assert first.name == "Port 2379 is open"
-    assert first.end == "2 of 3 hosts"
-    assert first.note.startswith("a:2379: Member unreachable")
-    assert [row.name for row in others] == ["Status received", "Metrics received"]
+    assert port_step.mark == Outcome.NOTE
+    assert port_step.name == "Port 2379 is open"
+    assert port_step.end == "2 of 3 hosts"
+    assert port_step.note.startswith("a:2379: Member unreachable")
+    assert [row.name for row in other_steps] == ["Status received", "Metrics received"]
 
 
 @pytest.mark.parametrize(
-    ("failure", "title", "text"),
+    ("failure", "title", "detail"),
     [
         (Failure(Cause.UNKNOWN_HOST, "no such name"), "Host not found (DNS)", "At a:2379. No such name."),
         (
@@ -51,16 +52,19 @@ def test_a_host_that_is_down_is_a_warning_at_its_step() -> None:
         ),
     ],
 )
-def test_a_mistake_at_one_host_names_it(failure: Failure, title: str, text: str) -> None:
+def test_misconfigured_host_is_named(failure: Failure, title: str, detail: str) -> None:
     summary = summary_of("a:2379,b:2379", CheckStep.ADDRESS, failure)
+
     assert summary.outcome == Outcome.FAILED
     assert summary.title == title
-    assert summary.detail.startswith(text)
+    assert summary.detail.startswith(detail)
     assert "--" not in summary.advice
 
 
-def test_etcd_with_users_asks_for_a_login_instead_of_blaming_the_password() -> None:
+def test_etcd_auth_asks_for_login() -> None:
+    """Missing credentials are not reported as a wrong password."""
     summary = summary_of("a:2379", CheckStep.MEMBER_STATUS, Failure(Cause.BAD_CREDENTIALS, "user name is empty"))
+
     assert summary.title == "Login required"
     assert summary.field == "username"
 
@@ -69,9 +73,11 @@ def test_expired_client_certificate_is_named(tmp_path: Path) -> None:
     leaf = trustme.CA().issue_cert("a", not_after=datetime.now(UTC) - timedelta(days=3))
     leaf.cert_chain_pems[0].write_to_path(path := str(tmp_path / "client.crt"))
     failure = Failure(Cause.TLS, diagnosis=Diagnosis.CLIENT_CERTIFICATE_EXPIRED)
+
     summary = summary_of("https://a:2379", CheckStep.CLIENT_CERTIFICATE, failure, path)
+
     assert summary.title == "Client certificate expired"
-    assert summary.advice[:8] == "Renew it"
+    assert summary.advice.startswith("Renew it")
     assert [row.name for row in summary.steps] == [
         "Port 2379 is open",
         "Server certificate is trusted",
@@ -83,7 +89,9 @@ def test_members_are_listed_with_their_roles(live: FakeCluster) -> None:
     check = ClusterCheck(live.monitor.config)
     add_results(check, check.config.address, None, Failure(Cause.NONE))
     check.state = live.monitor.state
+
     rows = summarise(check, live.now_ns).members
+
     assert [(row.name, row.middle) for row in rows] == [
         ("node1", "Leader"),
         ("node2", "Follower"),

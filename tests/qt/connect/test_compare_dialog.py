@@ -1,4 +1,4 @@
-"""The dialog that compares the data of all members, after saying what that costs."""
+"""Tests for the dialog that compares data across members."""
 
 from PySide6.QtWidgets import QApplication, QWidget
 
@@ -10,23 +10,26 @@ from tests.support.waiting import until
 
 
 class FakeMonitor:
-    """Only one member responds."""
+    """A monitor for a cluster in which only one member responds."""
 
     async def compare_data(self) -> ComparisonResult:
-        """Return that nothing could be compared."""
+        """Return an inconclusive result."""
         return ComparisonResult(None, {"c": "timeout"})
 
 
-async def test_data_is_compared_only_after_the_user_has_read_what_it_costs(qapp: QApplication) -> None:
+async def test_cost_is_shown_before_comparing(qapp: QApplication) -> None:
     failures: list[BaseException] = []
     window = QWidget()
     dialog = CompareDialog(window, FakeMonitor(), Tasks(failures.append))  # type: ignore[arg-type]
+
     dialog.open()
     assert "reads its whole database" in dialog.text.text()
+
     user.click(dialog.compare)
     await until(lambda: "c was not compared: timeout." in dialog.text.text())
     assert dialog.text.text().startswith("No result: fewer than two members")
     assert not dialog.compare.isEnabled()
+
     dialog.close()
     window.deleteLater()
     assert failures == []

@@ -1,4 +1,4 @@
-"""Background work of the connect controller may outlive the dialog."""
+"""Tests for `ConnectController` background tasks that outlive the dialog."""
 
 import asyncio
 
@@ -14,33 +14,35 @@ from tests.support.qt.user import opened
 from tests.support.waiting import until
 
 
-async def test_keyring_may_respond_after_the_dialog_is_closed(
+async def test_keyring_unlocks_after_dialog_closes(
     qapp: QApplication, host: FakeHost, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     is_unlocked = asyncio.Event()
 
-    async def wait_for_the_user() -> None:
+    async def wait_for_unlock() -> None:
         await is_unlocked.wait()
 
-    monkeypatch.setattr(host.secrets, "prepare", wait_for_the_user)
+    monkeypatch.setattr(host.secrets, "prepare", wait_for_unlock)
     failures: list[BaseException] = []
     window = QWidget()
     tasks = Tasks(failures.append)
-    connecting = ConnectController(
+    controller = ConnectController(
         host,
         Navigator(),
         window,
         tasks,
-        show_error=lambda _stated: None,
+        show_error=lambda _error: None,
         show_busy=lambda _is_busy: None,
         list_saved_clusters=lambda: None,
         refresh=lambda: None,
     )
-    connecting.ask()
+
+    controller.ask()
     await opened(window, ConnectDialog)
     window.findChildren(ConnectDialog)[0].reject()
     await until(lambda: not window.findChildren(ConnectDialog))
     is_unlocked.set()
     await until(lambda: len(asyncio.all_tasks()) == 1)
     window.deleteLater()
+
     assert failures == []

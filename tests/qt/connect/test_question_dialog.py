@@ -1,4 +1,4 @@
-"""Password prompts in the window: safe defaults, one at a time, and above other dialogs."""
+"""Tests for password prompts: masking, queueing, and stacking above other dialogs."""
 
 import asyncio
 from collections.abc import Iterator
@@ -14,12 +14,12 @@ from helios_desktop.qt.widgets.dialogs import ModalDialog
 from tests.support.qt import user
 from tests.support.waiting import until
 
-PASSWORD = Question("cp1", "Password for ada:")
-OTHER = Question("cp2", "Password for bob:")
+ADA_PROMPT = Question("cp1", "Password for ada:")
+BOB_PROMPT = Question("cp2", "Password for bob:")
 
 
-class Asking:
-    """A window with questions."""
+class PromptDriver:
+    """A window that can show password prompts."""
 
     def __init__(self) -> None:
         self.window = QWidget()
@@ -27,66 +27,76 @@ class Asking:
         self._questions = Questions(self.window)
 
     def ask(self, question: Question) -> asyncio.Future[str | None]:
-        """Start to ask."""
+        """Queue a prompt and return a future for its answer."""
         return asyncio.ensure_future(self._questions.ask(question))
 
-    def shown(self) -> list[QuestionDialog]:
-        """Return the visible questions."""
+    def visible_dialogs(self) -> list[QuestionDialog]:
+        """Return the visible prompts."""
         return [dialog for dialog in self.window.findChildren(QuestionDialog) if dialog.isVisible()]
 
     async def dialog(self) -> QuestionDialog:
-        """Wait for the only visible question."""
-        await until(lambda: bool(self.shown()))
-        (dialog,) = self.shown()
+        """Wait for a prompt and return it. Fail if more than one is visible."""
+        await until(lambda: bool(self.visible_dialogs()))
+        (dialog,) = self.visible_dialogs()
         return dialog
 
 
 @pytest.fixture
-def asking(qapp: QApplication) -> Iterator[Asking]:
-    made = Asking()
-    yield made
-    made.window.close()
-    made.window.deleteLater()
+def driver(qapp: QApplication) -> Iterator[PromptDriver]:
+    driver = PromptDriver()
+    yield driver
+    driver.window.close()
+    driver.window.deleteLater()
 
 
-async def test_a_secret_is_hidden_and_never_empty(asking: Asking) -> None:
-    answer = asking.ask(PASSWORD)
-    dialog = await asking.dialog()
+async def test_password_is_masked_and_required(driver: PromptDriver) -> None:
+    answer = driver.ask(ADA_PROMPT)
+    dialog = await driver.dialog()
     assert dialog.secret.echoMode() is QLineEdit.EchoMode.Password
+
+    # An empty password is not accepted.
     QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
     assert dialog.isVisible()
+
     QTest.keyClicks(dialog.focusWidget(), " hunter2")
     QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
     assert await answer == " hunter2"
 
 
-async def test_a_withdrawn_question_makes_room_for_the_next(asking: Asking) -> None:
-    withdrawn = asking.ask(PASSWORD)
-    waiting = asking.ask(OTHER)
-    await asking.dialog()
-    withdrawn.cancel()
-    await asyncio.wait({withdrawn})
-    dialog = await asking.dialog()
+async def test_cancelled_prompt_shows_next(driver: PromptDriver) -> None:
+    first_answer = driver.ask(ADA_PROMPT)
+    second_answer = driver.ask(BOB_PROMPT)
+    await driver.dialog()
+
+    first_answer.cancel()
+    await asyncio.wait({first_answer})
+
+    dialog = await driver.dialog()
     assert "cp2" in dialog.origin.text()
+
     dialog.reject()
-    assert await waiting is None
+    assert await second_answer is None
 
 
-async def test_a_question_is_above_an_open_dialog_and_outlives_it(asking: Asking) -> None:
-    below = ModalDialog("Connect", asking.window)
-    below.finished.connect(below.deleteLater)
-    below.open()
-    answer = asking.ask(OTHER)
-    dialog = await asking.dialog()
-    assert dialog.parentWidget() is below
-    below.reject()
-    await until(lambda: asking.window.findChildren(ModalDialog) == [dialog])
+async def test_prompt_outlives_parent_dialog(driver: PromptDriver) -> None:
+    parent_dialog = ModalDialog("Connect", driver.window)
+    parent_dialog.finished.connect(parent_dialog.deleteLater)
+    parent_dialog.open()
+
+    answer = driver.ask(BOB_PROMPT)
+    dialog = await driver.dialog()
+    assert dialog.parentWidget() is parent_dialog
+
+    parent_dialog.reject()
+    await until(lambda: driver.window.findChildren(ModalDialog) == [dialog])
     assert QApplication.activeModalWidget() is dialog
+
     dialog.secret.setText("hunter2")
     user.click(dialog.accept_button)
     assert await answer == "hunter2"
 
 
-async def test_a_closed_window_asks_nothing(asking: Asking) -> None:
-    asking.window.close()
-    assert await asking.ask(PASSWORD) is None
+async def test_closed_window_does_not_prompt(driver: PromptDriver) -> None:
+    driver.window.close()
+
+    assert await driver.ask(ADA_PROMPT) is None
