@@ -70,10 +70,10 @@ async def window(hidden_window: MainWindow) -> MainWindow:
 @pytest.fixture
 async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeCluster]:
     """Yield a live, recorded cluster in which node2 took over from node1 twenty seconds ago."""
-    made = await journal(tmp_path / "demo.journal")
-    await written(made)
-    yield made
-    await made.monitor.close_recording()
+    cluster = await journal(tmp_path / "demo.journal")
+    await written(cluster)
+    yield cluster
+    await cluster.monitor.close_recording()
 
 
 @pytest.fixture
@@ -86,7 +86,7 @@ def view(qapp: QApplication) -> ViewContext:
 @pytest.fixture
 def cluster() -> FakeGoCluster:
     """Return a cluster of three fake Go gateways with 20 seconds of history and node-3 as leader."""
-    made = FakeGoCluster()
-    made.open()
-    made.run(20)
-    return made
+    go_cluster = FakeGoCluster()
+    go_cluster.open()
+    go_cluster.run(20)
+    return go_cluster

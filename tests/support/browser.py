@@ -90,8 +90,8 @@ async def browsing(profile: Path) -> AsyncIterator[Page]:
         port = line.split("/")[2]
         async with aiohttp.ClientSession() as http:
             # The first page may not be open yet.
-            async with http.put(f"http://{port}/json/new?about:blank") as answer:
-                target = json.loads(await answer.text())
+            async with http.put(f"http://{port}/json/new?about:blank") as response:
+                target = json.loads(await response.text())
             async with http.ws_connect(target["webSocketDebuggerUrl"], max_msg_size=0) as socket:
                 yield Page(socket)
     finally:

@@ -86,10 +86,10 @@ class FakeGoCluster:
                 self.fake.phase(GATEWAYS[node], phase, token_expires_at_ns=self.fake.now_ns + 900 * NS)
             pong(self.fake, GATEWAYS[node])
 
-    def lose(self, node: str, cause: Cause, **more: Any) -> None:
+    def lose(self, node: str, cause: Cause, **extra_fields: Any) -> None:
         """Simulate a connection failure, with a retry due in 8 seconds."""
         retry_at_ns = self.fake.now_ns + 8 * NS
-        self.fake.phase(GATEWAYS[node], Phase.BACKOFF, cause, attempt=1, retry_at_ns=retry_at_ns, **more)
+        self.fake.phase(GATEWAYS[node], Phase.BACKOFF, cause, attempt=1, retry_at_ns=retry_at_ns, **extra_fields)
 
     def run(self, seconds: int) -> None:
         """Advance the clock, delivering periodic statuses, pongs and REST responses."""
@@ -128,19 +128,19 @@ class FakeGoCluster:
 
     def data(self, node: str) -> dict[str, Any]:
         """Return a captured leader or follower status, adapted to the node's current state."""
-        leads = node in self.leaders
-        status = copy.deepcopy((LEADER if leads else FOLLOWER)[self._beat // BEAT_S % len(FOLLOWER)])
+        is_leader = node in self.leaders
+        status = copy.deepcopy((LEADER if is_leader else FOLLOWER)[self._beat // BEAT_S % len(FOLLOWER)])
         commit = self.commit_of(node) + self._rng.randrange(20)
-        status["node"] = {"id": node, "state": "Leader" if leads else "Follower", "term": self.term}
-        status["leader"] = {"id": node if leads else "", "address": "", "is_leader": leads}
+        status["node"] = {"id": node, "state": "Leader" if is_leader else "Follower", "term": self.term}
+        status["leader"] = {"id": node if is_leader else "", "address": "", "is_leader": is_leader}
         status["indices"] = {"last_log": commit, "last_log_term": self.term}
         status["indices"] |= {"commit_index": commit, "applied_index": commit}
         status["peers"] = [self._peer(status["peers"][number], node, commit) for number in range(2)]
         for peer, entry in zip((peer for peer in GATEWAYS if peer != node), status["peers"], strict=True):
             entry |= {"id": peer, "address": f"10.20.0.{10 + int(peer[-1])}:7000"}
-            if leads:
+            if is_leader:
                 entry["latency"] |= {"last_contact_unix": self._contact_s[peer]}
-            if leads and peer in self.down:
+            if is_leader and peer in self.down:
                 entry["latency"] |= {"reachable": False, "consecutive_errors": 31, "connection_healthy": False}
         up_ms = int((self.fake.now_s - self._began_s) * 1000)
         status["uptime"] = f"{up_ms / 1000:.3f}s"

@@ -50,10 +50,10 @@ class Example:
 
     async def kill(self, *nodes: str) -> None:
         """Kill the nodes, and wait until the example has noticed it."""
-        ended = self.output.count("has ended") + len(nodes)
+        expected_exits = self.output.count("has ended") + len(nodes)
         for node in nodes:
             os.kill(self.pids[node], signal.SIGKILL)
-        await until(lambda: self.output.count("has ended") == ended)
+        await until(lambda: self.output.count("has ended") == expected_exits)
 
     def start_again(self) -> None:
         """Restart killed nodes by sending SIGUSR1, as the example's output instructs."""
@@ -83,13 +83,13 @@ async def running_example(folder: Path, *arguments: str) -> AsyncIterator[Exampl
         env=os.environ | {"TMPDIR": str(folder), "PYTHONUNBUFFERED": ""},
         start_new_session=True,
     )
-    started = Example(process)
-    reading = asyncio.create_task(started.read())
+    example = Example(process)
+    read_task = asyncio.create_task(example.read())
     try:
-        await until(lambda: started.can_write() or reading.done())
-        yield started
+        await until(lambda: example.can_write() or read_task.done())
+        yield example
     finally:
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
-        await reading
+        await read_task
         await process.wait()

@@ -115,9 +115,9 @@ class FakeCluster:
         """Apply an observation to the monitor."""
         self.monitor.apply(observation)  # as a session does
 
-    def phase(self, observer: str, phase: Phase, cause: Cause = Cause.NONE, **more: Any) -> None:
+    def phase(self, observer: str, phase: Phase, cause: Cause = Cause.NONE, **extra_fields: Any) -> None:
         """Change an observer's connection phase."""
-        self.see(connection_observation(observer, 1, self.now_ns, ConnectionChange(phase, cause, **more)))
+        self.see(connection_observation(observer, 1, self.now_ns, ConnectionChange(phase, cause, **extra_fields)))
 
     def tick(self) -> None:
         """Apply a clock tick at the current time."""
@@ -231,9 +231,9 @@ class FakeHost:
 
 def open_cluster(source: ClusterSource, demo: DemoAccess | None = None) -> OpenCluster:
     """Wrap a test-driven source in an `OpenCluster`."""
-    opened = OpenCluster(source.config, demo)
-    opened.monitor = cast("Monitor", source)
-    return opened
+    cluster = OpenCluster(source.config, demo)
+    cluster.monitor = cast("Monitor", source)
+    return cluster
 
 
 def add_to_fleet(fleet: Fleet, opened: OpenCluster) -> None:

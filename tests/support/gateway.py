@@ -47,29 +47,29 @@ class Served:
     async def log_in(self, username: str = "admin", password: str = "admin123") -> dict[str, Any]:  # noqa: S107 - demo credentials
         """Log in, store the user's token in `headers`, and return the response body."""
         body = {"username": username, "password": password}
-        async with self.http.post(f"{self.url}/api/auth/login", json=body) as answer:
-            assert answer.status == 200
-            result: dict[str, Any] = await answer.json()
+        async with self.http.post(f"{self.url}/api/auth/login", json=body) as response:
+            assert response.status == 200
+            result: dict[str, Any] = await response.json()
         self.headers = {"Authorization": f"Bearer {result['token']}"}
         self.refresh_token = result["refresh_token"]
         return result
 
     async def ask(self, method: str, path: str, **options: Any) -> tuple[int, str]:
         """Send a request and return the response status and body."""
-        async with self.http.request(method, self.url + path, **options) as answer:
-            return answer.status, await answer.text()
+        async with self.http.request(method, self.url + path, **options) as response:
+            return response.status, await response.text()
 
     async def open(self, node: str = "", **options: Any) -> Socket:
         """Open an authenticated WebSocket, optionally for a specific node."""
         url = f"{self.url}/ws/cluster" + (f"?node={node}" if node else "")
-        opened: Socket = await self.http.ws_connect(url, headers=self.headers, **options)
-        return opened
+        socket: Socket = await self.http.ws_connect(url, headers=self.headers, **options)
+        return socket
 
     async def fault(self, **body: Any) -> None:
         """Inject a fault and assert that the gateway accepts it."""
-        async with self.http.post(f"{self.url}/api/demo/faults", json=body, headers=self.headers) as answer:
-            assert answer.status == 200
-            assert await answer.json() == {"ok": True}
+        async with self.http.post(f"{self.url}/api/demo/faults", json=body, headers=self.headers) as response:
+            assert response.status == 200
+            assert await response.json() == {"ok": True}
 
 
 @asynccontextmanager
@@ -90,8 +90,8 @@ async def serving(
     clock = Clock()
     rules = AccessRules(**{name: options.pop(name) for name in [*options] if name in AccessRules.__slots__})
     cluster = SimulatedCluster(Simulation(seed=seed, is_stable=is_stable), now_ns=clock, speed=speed)
-    given = {"port": 0, "rules": rules, "limits": limits, "now_ns": clock, **options}
-    gateway = Gateway({"": cluster}, GatewayOptions(accounts, **given))
+    gateway_options = {"port": 0, "rules": rules, "limits": limits, "now_ns": clock, **options}
+    gateway = Gateway({"": cluster}, GatewayOptions(accounts, **gateway_options))
     async with gateway.serving(), aiohttp.ClientSession() as http:
         served = Served(gateway, gateway.ports["node1"].url, http, clock)
         if is_logged_in:
@@ -102,8 +102,8 @@ async def serving(
 async def log_in(url: str, username: str = "admin", password: str = "admin123", **options: Any) -> str:  # noqa: S107 - demo credentials
     """Log in over a new connection and return the token. `options` is passed to the aiohttp request."""
     body = {"username": username, "password": password}
-    async with aiohttp.ClientSession() as http, http.post(f"{url}/api/auth/login", json=body, **options) as answer:
-        return str((await answer.json())["token"])
+    async with aiohttp.ClientSession() as http, http.post(f"{url}/api/auth/login", json=body, **options) as response:
+        return str((await response.json())["token"])
 
 
 async def next_of(socket: Socket, message_type: str, **data: object) -> dict[str, Any]:

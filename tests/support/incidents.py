@@ -16,9 +16,9 @@ def incident_of(
     cause: str, nodes: Sequence[str] = (), since_ns: int = 0, until_ns: int | None = None, **fields: Any
 ) -> Incident:
     """Build an incident with the same fault on each node. `fields` sets `Fault` or `Incident` fields."""
-    of_fault = {name: fields.pop(name) for name in Fault.__struct_fields__ if name in fields}
+    fault_fields = {name: fields.pop(name) for name in Fault.__struct_fields__ if name in fields}
     faults = tuple(
-        Fault(cause=cause, node=node, since_ns=since_ns, until_ns=until_ns, **of_fault) for node in nodes or [""]
+        Fault(cause=cause, node=node, since_ns=since_ns, until_ns=until_ns, **fault_fields) for node in nodes or [""]
     )
     defaults: dict[str, Any] = {
         "subject": faults[0].node or cause,

@@ -40,7 +40,7 @@ def observation_numbers(connection: sqlite3.Connection) -> list[int]:
 
 def event_numbers(connection: sqlite3.Connection) -> list[int]:
     """Return all event IDs in order, from both the `event` table and periodic messages."""
-    periodic = [stored.id for header, lines in chunks_of(connection) for stored in periodic_events(lines, header)]
+    periodic = [event.id for header, lines in chunks_of(connection) for event in periodic_events(lines, header)]
     return sorted(periodic + [number for (number,) in connection.execute("SELECT id FROM event")])
 
 
@@ -61,7 +61,7 @@ def check_headers(connection: sqlite3.Connection) -> None:
         assert header.first_ns == lines[0].received_ns
         assert header.last_ns == lines[-1].received_ns
         assert len(lines) <= MAX_LINES
-        assert Counter((stored.observer, stored.type) for stored in periodic_events(lines, header)) == {
+        assert Counter((event.observer, event.type) for event in periodic_events(lines, header)) == {
             (observer, name): count
             for observer, by_type in decode_counts(counts).items()
             for name, count in by_type.items()

@@ -69,15 +69,15 @@ def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
     for run in runs:
         observations = list(run)
         started_ns = observations[0].received_ns
-        picture = blank_projection(started_ns, max(started_ns // 1000, writer.last_event + 1))
-        writer.begin_run(started_ns, picture.log.end, "1.2.3", FOLD_VERSION)
+        projection = blank_projection(started_ns, max(started_ns // 1000, writer.last_event + 1))
+        writer.begin_run(started_ns, projection.log.end, "1.2.3", FOLD_VERSION)
         writer.describe(ABOUT)
         for observation in observations:
-            recorded = picture.apply(observation)
-            writer.write([recorded])
-            events |= dict(zip(recorded.numbers, recorded.events, strict=True))
+            entry = projection.apply(observation)
+            writer.write([entry])
+            events |= dict(zip(entry.numbers, entry.events, strict=True))
         writer.write(
-            [Checkpoint(picture.state.now_ns, picture.log.end, FOLD_VERSION, store(picture.state), b"")],
+            [Checkpoint(projection.state.now_ns, projection.log.end, FOLD_VERSION, store(projection.state), b"")],
         )
         writer.end_run(observations[-1].received_ns)
     connection.close()
@@ -86,9 +86,9 @@ def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
 
 def in_memory(events: Sequence[Event], first: int = 0) -> LiveUpdate:
     """Wrap events in a `LiveUpdate`, numbering them from `first`."""
-    numbered = list(enumerate(events, first))
+    numbered_events = list(enumerate(events, first))
     end = first + len(events)
-    return LiveUpdate(numbered, first, first, end, is_new_log=True, state=ClusterState(), now_ns=START_NS)
+    return LiveUpdate(numbered_events, first, first, end, is_new_log=True, state=ClusterState(), now_ns=START_NS)
 
 
 def events_from(*messages: object) -> list[Event]:

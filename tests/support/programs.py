@@ -37,8 +37,8 @@ def find_server(package: str, program: str) -> str:
     An environment variable such as HELIOS_ETCD overrides the directory. Otherwise, downloads from
     `packaging/get-servers.sh` take precedence over PATH.
     """
-    unpacked = Path(__file__).parents[2] / "build" / package / "usr"
-    folders = os.pathsep.join([str(unpacked / "bin"), str(unpacked / "sbin"), *os.get_exec_path()])
+    download_prefix = Path(__file__).parents[2] / "build" / package / "usr"
+    folders = os.pathsep.join([str(download_prefix / "bin"), str(download_prefix / "sbin"), *os.get_exec_path()])
     return shutil.which(program, path=os.environ.get(f"HELIOS_{package.upper()}") or folders) or ""
 
 
@@ -88,15 +88,15 @@ needs_qt: Final = pytest.mark.usefixtures("qt_libraries")
 
 def skipped_line(reasons: Iterable[str]) -> str:
     """Return a one-line summary of missing dependencies and how to install them, or "" if none are missing."""
-    found = {name for reason in reasons for names in _MISSING.findall(reason) for name in names.split(", ")}
-    if not found:
+    missing_names = {name for reason in reasons for names in _MISSING.findall(reason) for name in names.split(", ")}
+    if not missing_names:
         return ""
-    names = sorted(found, key=lambda name: (name != QT, name.lower()))
+    names = sorted(missing_names, key=lambda name: (name != QT, name.lower()))
     programs = [name for name in names if name not in (QT, ROOT_RIGHTS, *_SERVERS)]
     packages = [*missing_libraries().values()] if QT in names else []
     packages += [package_here(_PACKAGES.get(name, (name, name, name))) for name in programs]
-    commands = ["packaging/get-servers.sh"] if found & _SERVERS else []
+    commands = ["packaging/get-servers.sh"] if missing_names & _SERVERS else []
     commands += [install_command(packages)] if packages else []
-    how = [f"To get them: {' && '.join(commands)}"] if commands else []
-    as_root = ["Those that need root run with “sudo make check”."] if ROOT_RIGHTS in names else []
-    return " ".join([f"Skipped the tests that need {', '.join(names)}.", *as_root, *how])
+    install_hint = [f"To get them: {' && '.join(commands)}"] if commands else []
+    root_hint = ["Those that need root run with “sudo make check”."] if ROOT_RIGHTS in names else []
+    return " ".join([f"Skipped the tests that need {', '.join(names)}.", *root_hint, *install_hint])

@@ -21,9 +21,9 @@ class Proxy:
         if self._login and f"Proxy-Authorization: Basic {self._login}" not in head:
             writer.write(b"HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n")
         else:
-            there_reader, there_writer = await asyncio.open_connection("127.0.0.1", self._port)
+            upstream_reader, upstream_writer = await asyncio.open_connection("127.0.0.1", self._port)
             writer.write(b"HTTP/1.1 200 Connection established\r\n\r\n")
-            await asyncio.gather(_copy(reader, there_writer), _copy(there_reader, writer))
+            await asyncio.gather(_copy(reader, upstream_writer), _copy(upstream_reader, writer))
         writer.close()
 
 

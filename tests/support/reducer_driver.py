@@ -47,7 +47,7 @@ def peer(peer_id: str, *, reachable: bool = True, errors: int = 0, p50: float = 
 
 def latency(*peers: dict[str, Any]) -> dict[str, Any]:
     """Build the `data` of a `latency` message in the Python gateway's format."""
-    return {"aggregated": {}, "peers": {reported["peer_id"]: reported for reported in peers}}
+    return {"aggregated": {}, "peers": {entry["peer_id"]: entry for entry in peers}}
 
 
 def real_data(node: str, state: str, term: int, commit: int, members: tuple[str, ...]) -> dict[str, Any]:
@@ -61,9 +61,9 @@ def real_data(node: str, state: str, term: int, commit: int, members: tuple[str,
     }
 
 
-def keep(events: list[Event], reported: Iterable[Event]) -> None:
+def keep(events: list[Event], new_events: Iterable[Event]) -> None:
     """Append events. An event that completes an earlier one replaces it."""
-    for event in reported:
+    for event in new_events:
         place = len(events)
         if event.completes is not None:
             place = next((at for at in range(place - 1, -1, -1) if events[at] is event.completes), place)
@@ -144,7 +144,7 @@ class ReducerDriver:
     ) -> tuple[Event, ...]:
         """Receive a status in the documented form."""
         node = node or observer
-        reported = {
+        data = {
             "node_id": node,
             "state": state,
             "term": term,
@@ -153,7 +153,7 @@ class ReducerDriver:
             "leader": leader,
             "peers": [member for member in members if member != node],
         }
-        return self.frame(observer, "status", reported)
+        return self.frame(observer, "status", data)
 
     def real_status(
         self,
@@ -163,13 +163,13 @@ class ReducerDriver:
         commit: int = 100,
         members: tuple[str, ...] = THREE,
         node: str | None = None,
-        **more: Any,
+        **extra_fields: Any,
     ) -> tuple[Event, ...]:
-        """Receive a Go gateway status (wire.md §3.1), in which followers omit the leader. `more` adds fields."""
-        timestamp = more.pop("timestamp", None)
-        reported = real_data(node or observer, state, term, commit, members) | more
+        """Receive a Go gateway status (wire.md §3.1) with any extra fields. Followers omit the leader."""
+        timestamp = extra_fields.pop("timestamp", None)
+        data = real_data(node or observer, state, term, commit, members) | extra_fields
         stamp = {} if timestamp is None else {"timestamp": timestamp}
-        return self.frame(observer, "status_update", reported, **stamp)
+        return self.frame(observer, "status_update", data, **stamp)
 
     def rest(self, observer: str, call: RestCall, data: Any, status: int = 200) -> tuple[Event, ...]:
         """Receive a REST response."""
@@ -232,27 +232,27 @@ def three_live() -> ReducerDriver:
 
 def captured(path: Path) -> list[Observation]:
     """Load a captured scenario as observations, giving each gateway its own address and adding ticks."""
-    seen: list[Observation] = []
-    open_ones: set[str] = set()
+    observations: list[Observation] = []
+    connected_gateways: set[str] = set()
     for line in path.read_text("utf-8").splitlines():
         row = json.loads(line)
         at_ns = START_S * NS + int(row["t"] * NS)
         name = f"{row.get('tag') or 'gateway'}:8443"
         if "handshake" in row:
-            open_ones.add(name)
-            seen += [connection_observation(name, 1, at_ns, ConnectionChange(Phase.LIVE))]
+            connected_gateways.add(name)
+            observations += [connection_observation(name, 1, at_ns, ConnectionChange(Phase.LIVE))]
         elif row["dir"] == "recv" and row.get("opcode") == "text":
-            seen.append(Observation(name, 1, at_ns, Kind.FRAME, row["raw"]))
+            observations.append(Observation(name, 1, at_ns, Kind.FRAME, row["raw"]))
         elif row["dir"] == "send" and "raw" in row:
-            seen.append(Observation(name, 1, at_ns, Kind.SENT, row["raw"]))
-        elif "close_code" in row and name in open_ones:
+            observations.append(Observation(name, 1, at_ns, Kind.SENT, row["raw"]))
+        elif "close_code" in row and name in connected_gateways:
             for phase, cause in ((Phase.BACKOFF, Cause.SERVER_CLOSED), (Phase.CONNECTING, Cause.NONE)):
-                seen.append(connection_observation(name, 1, at_ns, ConnectionChange(phase, cause, attempt=1)))
+                observations.append(connection_observation(name, 1, at_ns, ConnectionChange(phase, cause, attempt=1)))
             change = ConnectionChange(Phase.BACKOFF, Cause.REFUSED)
-            seen.append(connection_observation(name, 1, at_ns, change))
-    last_s = (seen[-1].received_ns - START_S * NS) // NS
-    seen += [tick((START_S + second) * NS) for second in range(1, last_s + 1)]
-    return sorted(seen, key=lambda observation: observation.received_ns)
+            observations.append(connection_observation(name, 1, at_ns, change))
+    last_s = (observations[-1].received_ns - START_S * NS) // NS
+    observations += [tick((START_S + second) * NS) for second in range(1, last_s + 1)]
+    return sorted(observations, key=lambda observation: observation.received_ns)
 
 
 def played(path: Path, until_s: float = math.inf) -> ReducerDriver:

@@ -52,31 +52,31 @@ def record_with_a_hole(
     writer.describe(ABOUT)
     first = before[0].received_ns // 1_000
     writer.begin_run(before[0].received_ns, first, "0.1.0", FOLD_VERSION)
-    picture = blank_projection(before[0].received_ns, first)
-    apply_to(writer, picture, before)
+    projection = blank_projection(before[0].received_ns, first)
+    apply_to(writer, projection, before)
     for observation in lost:
-        picture.apply(observation)
+        projection.apply(observation)
     writer.write([RecordingGap(lost[0].received_ns, after[0].received_ns, "disk full", len(lost))])
-    apply_to(writer, picture, after[:1])
-    writer.write([checkpoint_of(picture, {})])
-    apply_to(writer, picture, after[1:])
+    apply_to(writer, projection, after[:1])
+    writer.write([checkpoint_of(projection, {})])
+    apply_to(writer, projection, after[1:])
     connection.close()
     return path
 
 
-def apply_to(writer: Writer, picture: ClusterProjection, seen: Sequence[Observation]) -> None:
+def apply_to(writer: Writer, projection: ClusterProjection, observations: Sequence[Observation]) -> None:
     """Apply observations to a projection and write them, with periodic checkpoints."""
-    kept: Versions = {}
-    waiting: list[Item] = []
-    for number, observation in enumerate(seen, start=1):
-        waiting.append(picture.apply(observation))
+    series_versions: Versions = {}
+    batch: list[Item] = []
+    for number, observation in enumerate(observations, start=1):
+        batch.append(projection.apply(observation))
         if number % CHECKPOINT_EVERY == 0:
-            waiting.append(checkpoint_of(picture, kept))
-            kept = versions(picture.series)
-        if len(waiting) >= _BATCH:
-            writer.write(waiting)
-            waiting = []
-    writer.write(waiting)
+            batch.append(checkpoint_of(projection, series_versions))
+            series_versions = versions(projection.series)
+        if len(batch) >= _BATCH:
+            writer.write(batch)
+            batch = []
+    writer.write(batch)
 
 
 @dataclass
@@ -98,8 +98,8 @@ class Element:
 
     def one(self, tag: str = "", **attributes: str) -> "Element":
         """Return the only descendant that matches."""
-        (found,) = self.all(tag, **attributes)
-        return found
+        (element,) = self.all(tag, **attributes)
+        return element
 
     def classes(self) -> set[str]:
         """Return the CSS classes."""
@@ -108,9 +108,9 @@ class Element:
     def _matches(self, tag: str, attributes: dict[str, str]) -> bool:
         if tag and self.tag != tag:
             return False
-        words = attributes.get("class_")
+        css_class = attributes.get("class_")
         rest = {name: value for name, value in attributes.items() if name != "class_"}
-        return (words is None or words in self.classes()) and all(
+        return (css_class is None or css_class in self.classes()) and all(
             self.attributes.get(name) == value for name, value in rest.items()
         )
 

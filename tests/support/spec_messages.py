@@ -34,15 +34,15 @@ class Guide(ReducerDriver):
         return series
 
 
-def reconnect(guide: Guide, gap_s: int = 30) -> None:
-    guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    guide.wait(gap_s)
-    guide.live(GATEWAY)
+def reconnect(driver: Guide, gap_s: int = 30) -> None:
+    driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    driver.wait(gap_s)
+    driver.live(GATEWAY)
 
 
-def restart(guide: Guide) -> None:
-    guide.now_ns += 3 * NS
-    guide.frame(GATEWAY, "uptime", {"current_uptime": "1s", "total_sessions": 6})
+def restart(driver: Guide) -> None:
+    driver.now_ns += 3 * NS
+    driver.frame(GATEWAY, "uptime", {"current_uptime": "1s", "total_sessions": 6})
 
 
 UNSUBSCRIBE_FRAME = '{"type":"unsubscribe"}'

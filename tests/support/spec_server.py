@@ -72,8 +72,8 @@ class SpecServer:
 
     async def push(self, message_type: str, data: object) -> None:
         """Send a message to all open sockets, unless the latest subscription excludes its type."""
-        wanted = self.subscriptions[-1][1] if self.subscriptions else {}
-        if wanted.get(message_type, wanted.get(f"{message_type}s", True)):
+        topics = self.subscriptions[-1][1] if self.subscriptions else {}
+        if topics.get(message_type, topics.get(f"{message_type}s", True)):
             await self.send(message_text(message_type, data))
 
     async def send(self, frame: str) -> None:
@@ -109,8 +109,8 @@ class SpecServer:
             raise web.HTTPServiceUnavailable
         if self.has_login and token not in self.tokens:
             raise web.HTTPUnauthorized
-        offered = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
-        socket = web.WebSocketResponse(protocols=offered[:1])  # like the Node.js `ws` library
+        protocols = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
+        socket = web.WebSocketResponse(protocols=protocols[:1])  # like the Node.js `ws` library
         await socket.prepare(request)
         self.sockets[token] = socket
         try:
@@ -130,16 +130,16 @@ class SpecServer:
 @asynccontextmanager
 async def spec_server(*proxies: Middleware, tls: ssl.SSLContext | None = None) -> AsyncIterator[SpecServer]:
     """Run a `SpecServer` on a free local port. `proxies` are middlewares that see each request first."""
-    guide = SpecServer()
+    server = SpecServer()
     app = web.Application(middlewares=proxies)
-    app.add_routes([web.post("/api/auth/login", guide.log_in), web.get("/ws/cluster", guide.stream)])
-    server = TestServer(app)
-    await server.start_server(ssl=tls)
-    async with server:
-        guide.url = str(server.make_url(""))
-        statuses = asyncio.create_task(guide.repeat_status())
+    app.add_routes([web.post("/api/auth/login", server.log_in), web.get("/ws/cluster", server.stream)])
+    http_server = TestServer(app)
+    await http_server.start_server(ssl=tls)
+    async with http_server:
+        server.url = str(http_server.make_url(""))
+        statuses = asyncio.create_task(server.repeat_status())
         try:
-            yield guide
+            yield server
         finally:
             statuses.cancel()
-            await guide.stop()
+            await server.stop()

@@ -33,12 +33,12 @@ CONFIG_HOME, DATA_HOME, STATE_HOME = (
 def bare_environment(home: Path) -> dict[str, str]:
     """Return a minimal subprocess environment with the given home directory."""
     if IS_WINDOWS:
-        kept = {name: os.environ[name] for name in ("PATH", "SYSTEMROOT", "TEMP")}
-        return {HOME: str(home), DATA_HOME: str(home), **kept}
+        inherited_variables = {name: os.environ[name] for name in ("PATH", "SYSTEMROOT", "TEMP")}
+        return {HOME: str(home), DATA_HOME: str(home), **inherited_variables}
     return {HOME: str(home), "PATH": "/usr/bin:/bin"}
 
 
 def assert_mode(path: Path, mode: int) -> None:
     """Assert a file's POSIX permissions. On Windows, only check that the file exists."""
-    found = stat.S_IMODE(path.stat().st_mode)
-    assert IS_WINDOWS or found == mode, f"{path} has the mode {found:o}"
+    actual_mode = stat.S_IMODE(path.stat().st_mode)
+    assert IS_WINDOWS or actual_mode == mode, f"{path} has the mode {actual_mode:o}"

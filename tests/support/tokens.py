@@ -32,7 +32,7 @@ def forgeries(token: str) -> dict[str, str]:
     later = {**claims, "exp": claims["exp"] + 10**6}
     signature = base64.urlsafe_b64decode(third + "=" * (-len(third) % 4))
     public = b"-----BEGIN PUBLIC KEY-----\nMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE\n-----END PUBLIC KEY-----\n"
-    made = {
+    tokens = {
         "empty signature": f"{first}.{second}.",
         "no signature": f"{first}.{second}",
         "only a head": first,
@@ -64,5 +64,5 @@ def forgeries(token: str) -> dict[str, str]:
         "bytes": "%00%ff",
     }
     for name in ("none", "None", "NONE", "nOnE", ""):
-        made[f"alg {name!r}"] = f"{encoded({**head, 'alg': name})}.{second}."
-    return made
+        tokens[f"alg {name!r}"] = f"{encoded({**head, 'alg': name})}.{second}."
+    return tokens

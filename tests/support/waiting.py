@@ -39,16 +39,16 @@ async def until(condition: Callable[[], object], changed: asyncio.Event | None =
 
 async def until_state(monitor: Monitor, condition: Callable[[ClusterState], bool]) -> None:
     """Wait until the monitor's state satisfies `condition`, checking immediately and after each observation."""
-    reached = asyncio.Event()
+    condition_met = asyncio.Event()
 
     def check(*_arguments: object) -> None:
         if condition(monitor.state):
-            reached.set()
+            condition_met.set()
 
     stop = monitor.listen(check)
     try:
         check()
-        await until(reached.wait)
+        await until(condition_met.wait)
     finally:
         stop()
 

@@ -74,9 +74,9 @@ def create_certificates(folder: Path) -> Certificates:
     authority.cert_pem.write_to_path(paths["ca"])
     for name in ("server", "client"):
         # Omit the common name, which etcd would treat as a username.
-        issued = authority.issue_cert(*HOSTS)
-        issued.cert_chain_pems[0].write_to_path(paths[name])
-        issued.private_key_pem.write_to_path(paths[f"{name}_key"])
+        certificate = authority.issue_cert(*HOSTS)
+        certificate.cert_chain_pems[0].write_to_path(paths[name])
+        certificate.private_key_pem.write_to_path(paths[f"{name}_key"])
     return Certificates(**paths)
 
 
@@ -282,10 +282,10 @@ class Cluster:
             aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=self._ssl)) as session,
             session.post(f"{member.url}/v3/{path}", json=dict(body), headers=headers) as response,
         ):
-            answer = await response.json()
+            payload = await response.json()
             if not response.ok:
-                raise EtcdError(answer["message"])
-            return answer
+                raise EtcdError(payload["message"])
+            return payload
 
     async def status(self, member: EtcdMember) -> Mapping[str, Any] | None:
         """Return the member's status, or None if it does not respond within a second."""
@@ -311,8 +311,8 @@ class Cluster:
 
     async def member_id(self, member: EtcdMember) -> str:
         """Return a member's ID in the format that the JSON API expects."""
-        listed = (await self.call("cluster/member/list"))["members"]
-        return next(str(item["ID"]) for item in listed if member.peer_url in item["peerURLs"])
+        entries = (await self.call("cluster/member/list"))["members"]
+        return next(str(item["ID"]) for item in entries if member.peer_url in item["peerURLs"])
 
     async def add_learner(self, name: str, replaced: EtcdMember | None = None) -> EtcdMember:
         """Add and return a learner, reusing the address of `replaced` if given. Call `restart` to start it."""
@@ -399,10 +399,12 @@ class Cluster:
     def _initial_cluster(self) -> str:
         return ",".join(f"{member.name}={member.peer_url}" for member in self.members.values())
 
-    async def _wait_for_member(self, fits: Callable[[Mapping[str, Any]], bool], names: Collection[str]) -> EtcdMember:
+    async def _wait_for_member(
+        self, predicate: Callable[[Mapping[str, Any]], bool], names: Collection[str]
+    ) -> EtcdMember:
         while True:
             for name in names:
                 status = await self.status(self.members[name])
-                if status is not None and fits(status):
+                if status is not None and predicate(status):
                     return self.members[name]
             await asyncio.sleep(0.05)

@@ -86,8 +86,8 @@ class Member:
     def as_listed(self) -> dict[str, object]:
         """Return this member's entry in a member list response."""
         urls = [f"http://{self.name}:1"]
-        usual = {"ID": str(self.number), "name": self.name, "isLearner": self.is_learner, "clientURLs": urls}
-        return usual | self.list_entry
+        defaults = {"ID": str(self.number), "name": self.name, "isLearner": self.is_learner, "clientURLs": urls}
+        return defaults | self.list_entry
 
 
 @dataclass
@@ -183,9 +183,9 @@ class FakeEtcdCluster(ReducerDriver):
             member.applied_index = member.commit_index - member.unapplied
         revision = member.applied_index - member.missing_revisions
         header = {"member_id": str(member.number), "cluster_id": "7", "revision": str(revision)}
-        listed = [item.as_listed() for name, item in self.members.items() if name in (member.listed or name)]
+        entries = [item.as_listed() for name, item in self.members.items() if name in (member.listed or name)]
         if member.has_member_list:
-            self.respond(member.name, MEMBER_LIST, {"header": header, "members": [*listed, *self.load.more_members]})
+            self.respond(member.name, MEMBER_LIST, {"header": header, "members": [*entries, *self.load.more_members]})
         response = {
             "header": header,
             "leader": str(self.members[member.leader].number if member.leader else 0),
@@ -200,7 +200,7 @@ class FakeEtcdCluster(ReducerDriver):
 
     def _scrape(self, member: Member) -> metrics.Scrape:
         others = [item for item in self.members.values() if item is not member]
-        linked = [
+        linked_peers = [
             other
             for other in others
             if other.responds and other.name not in member.cut and member.name not in other.cut
@@ -217,9 +217,11 @@ class FakeEtcdCluster(ReducerDriver):
             metrics.SYNC_SECONDS: member.syncs * member.sync_ms / 1000,
             f'{_FSYNC}{{le="{limit_s}"}}': member.syncs,
             f'{_FSYNC}{{le="+Inf"}}': member.syncs,
-            metrics.LINK_HEARTBEATS: 2 * _LINK_BYTES_PER_S * sum(item.name not in member.stale for item in linked),
+            metrics.LINK_HEARTBEATS: 2
+            * _LINK_BYTES_PER_S
+            * sum(item.name not in member.stale for item in linked_peers),
         }
-        for peer in linked:
+        for peer in linked_peers:
             if member.leader == peer.leader and member.leader in (member.name, peer.name):
                 values[f'{metrics.RECEIVED}{{From="{peer.number}"}}'] = 2_000 * peer.sends
                 values[f'{metrics.SENT}{{To="{peer.number}"}}'] = 2_000 * member.sends

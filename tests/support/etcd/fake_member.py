@@ -170,8 +170,8 @@ class Watched:
 
     async def more_statuses(self, count: int = 3) -> None:
         """Wait for `count` more status responses."""
-        wanted = len(self.statuses) + count
-        await self.until(lambda: len(self.statuses) >= wanted)
+        target_count = len(self.statuses) + count
+        await self.until(lambda: len(self.statuses) >= target_count)
 
     @property
     def phases(self) -> list[tuple[Phase, Cause]]:
@@ -206,13 +206,13 @@ class Watched:
 @asynccontextmanager
 async def session_with(endpoint: Endpoint, slowdown: int = 1) -> AsyncIterator[Watched]:
     """Run an etcd session in the background and yield its log."""
-    watched = Watched(endpoint, slowdown)
-    async with in_background(watched.session.run(), "session"):
-        yield watched
+    log = Watched(endpoint, slowdown)
+    async with in_background(log.session.run(), "session"):
+        yield log
 
 
 @asynccontextmanager
 async def watching(member: FakeMember, credentials: Credentials | None = None) -> AsyncIterator[Watched]:
     """Serve a fake member, run a session against it, and yield the session's log."""
-    async with member.serving(), session_with(member.endpoint(credentials)) as watched:
-        yield watched
+    async with member.serving(), session_with(member.endpoint(credentials)) as log:
+        yield log

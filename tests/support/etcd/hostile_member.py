@@ -56,26 +56,26 @@ def frame(kind: int, stream: int = 0, payload: bytes = b"", flags: int = 0) -> b
     return len(payload).to_bytes(3) + bytes((kind, flags)) + stream.to_bytes(4) + payload
 
 
-def headers(asked: Asked, fields: Iterable[tuple[str, str | bytes]] = _OK, flags: int = 0) -> bytes:
+def headers(request: Asked, fields: Iterable[tuple[str, str | bytes]] = _OK, flags: int = 0) -> bytes:
     """Encode a HEADERS frame that leaves the client's HPACK table unchanged."""
     block = hpack.Encoder().encode([(name, value, True) for name, value in fields], huffman=False)
-    return frame(Frame.HEADERS, asked.stream, block, END_HEADERS | flags)
+    return frame(Frame.HEADERS, request.stream, block, END_HEADERS | flags)
 
 
-def body(asked: Asked, data: bytes, size: int = _MAX_FRAME) -> list[bytes]:
+def body(request: Asked, data: bytes, size: int = _MAX_FRAME) -> list[bytes]:
     """Build a successful gRPC response, splitting `data` into frames of `size` bytes."""
-    frames = (frame(Frame.DATA, asked.stream, data[at : at + size]) for at in range(0, len(data), size))
-    return [headers(asked) + b"".join(frames) + headers(asked, [("grpc-status", "0")], END_STREAM)]
+    frames = (frame(Frame.DATA, request.stream, data[at : at + size]) for at in range(0, len(data), size))
+    return [headers(request) + b"".join(frames) + headers(request, [("grpc-status", "0")], END_STREAM)]
 
 
-def message(asked: Asked, data: bytes, *, is_compressed: bool = False) -> list[bytes]:
+def message(request: Asked, data: bytes, *, is_compressed: bool = False) -> list[bytes]:
     """Return a successful response with one message."""
-    return body(asked, bytes((is_compressed,)) + len(data).to_bytes(4) + data)
+    return body(request, bytes((is_compressed,)) + len(data).to_bytes(4) + data)
 
 
-def error(asked: Asked, status: str, text: str | bytes) -> list[bytes]:
+def error(request: Asked, status: str, text: str | bytes) -> list[bytes]:
     """Build a trailers-only gRPC response."""
-    return [headers(asked, [*_OK, ("grpc-status", status), ("grpc-message", text)], END_STREAM)]
+    return [headers(request, [*_OK, ("grpc-status", status), ("grpc-message", text)], END_STREAM)]
 
 
 def http(data: bytes, *fields: str) -> list[bytes]:
@@ -83,20 +83,20 @@ def http(data: bytes, *fields: str) -> list[bytes]:
     return ["\r\n".join(("HTTP/1.1 200 OK", f"Content-Length: {len(data)}", *fields, "", "")).encode(), data]
 
 
-def encoded(asked: Asked, **changed: Any) -> bytes:
+def encoded(request: Asked, **overrides: Any) -> bytes:
     """Serialize the response of a healthy cluster led by member 1. Keyword arguments override fields."""
     members = [
         {"ID": number, "name": f"n{number}", "clientURLs": [f"http://127.0.0.1:{port}"]}
-        for number, port in enumerate(asked.ports, 1)
+        for number, port in enumerate(request.ports, 1)
     ]
-    index = 1 + asked.number  # so that the member list is read each time
-    usual: dict[Call, dict[str, Any]] = {
+    index = 1 + request.number  # so that the member list is read each time
+    defaults: dict[Call, dict[str, Any]] = {
         Call.STATUS: {"leader": 1, "raftTerm": 2, "raftIndex": index, "raftAppliedIndex": index, "version": "3.5.16"},
         Call.MEMBER_LIST: {"members": members},
     }
-    call = Call(asked.path)
-    header = {"cluster_id": 7, "member_id": asked.member_id, "revision": 1}
-    return call.response(**({"header": header} | usual.get(call, {}) | changed)).SerializeToString()
+    call = Call(request.path)
+    header = {"cluster_id": 7, "member_id": request.member_id, "revision": 1}
+    return call.response(**({"header": header} | defaults.get(call, {}) | overrides)).SerializeToString()
 
 
 def metrics_of(member_id: int) -> bytes:
@@ -104,15 +104,15 @@ def metrics_of(member_id: int) -> bytes:
     return b'etcd_server_id{server_id="%x"} 1\netcd_server_quota_backend_bytes 1e9\n' % member_id
 
 
-def honest(asked: Asked) -> list[bytes]:
+def honest(request: Asked) -> list[bytes]:
     """Respond like a healthy member."""
-    return http(metrics_of(asked.member_id)) if asked.path == METRICS else message(asked, encoded(asked))
+    return http(metrics_of(request.member_id)) if request.path == METRICS else message(request, encoded(request))
 
 
 def only(path: Call | str, respond: Respond) -> Respond:
     """Restrict an attack to one request path, and respond normally to all others."""
-    wanted = path.value if isinstance(path, Call) else path
-    return lambda asked: respond(asked) if asked.path == wanted else honest(asked)
+    target_path = path.value if isinstance(path, Call) else path
+    return lambda request: respond(request) if request.path == target_path else honest(request)
 
 
 @contextlib.asynccontextmanager
@@ -149,9 +149,9 @@ async def serving(respond: Respond, members: int = 1) -> AsyncIterator[tuple[int
 
 
 async def _requests(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> AsyncIterator[tuple[str, int]]:
-    beginning = await reader.readexactly(len(_PREFACE))
-    if beginning != _PREFACE:
-        while beginning.startswith(b"GET") and await reader.readuntil(b"\r\n\r\n"):
+    prefix = await reader.readexactly(len(_PREFACE))
+    if prefix != _PREFACE:
+        while prefix.startswith(b"GET") and await reader.readuntil(b"\r\n\r\n"):
             yield METRICS, 0
         return
     writer.write(frame(Frame.SETTINGS) + frame(Frame.WINDOW, 0, (2**30).to_bytes(4)))
@@ -176,13 +176,13 @@ def _trickle(parts: Iterable[bytes]) -> Iterator[bytes]:
     return chain.from_iterable((bytes((byte,)), PAUSE, PAUSE) for part in parts for byte in part)
 
 
-def _continued(asked: Asked, block: bytes) -> list[bytes]:
+def _continued(request: Asked, block: bytes) -> list[bytes]:
     first, *rest = (block[at : at + _MAX_FRAME] for at in range(0, len(block), _MAX_FRAME))
-    frames = (frame(Frame.CONTINUATION, asked.stream, part) for part in rest)
+    frames = (frame(Frame.CONTINUATION, request.stream, part) for part in rest)
     return [
-        frame(Frame.HEADERS, asked.stream, first),
+        frame(Frame.HEADERS, request.stream, first),
         *frames,
-        frame(Frame.CONTINUATION, asked.stream, b"", END_HEADERS),
+        frame(Frame.CONTINUATION, request.stream, b"", END_HEADERS),
     ]
 
 
@@ -191,14 +191,16 @@ def _bomb(line: bytes = b"\n", size: int = 50 * 2**20, member_id: int = 1) -> by
     return gzip.compress(metrics_of(member_id) + line * (size // len(line)), 6)
 
 
-def _changing_members(asked: Asked) -> list[bytes]:
-    numbers = range(100 * asked.number + 100, 100 * asked.number + 99 + MAX_MEMBERS)
+def _changing_members(request: Asked) -> list[bytes]:
+    numbers = range(100 * request.number + 100, 100 * request.number + 99 + MAX_MEMBERS)
     urls = (
         [f"http://127.{n // 65_536 % 256}.{n // 256 % 256}.{n % 256}:{port}" for port in range(1, 5)] for n in numbers
     )
-    members = [{"ID": n, "name": f"n{n}", "clientURLs": own} for n, own in zip(numbers, urls, strict=True)]
-    own = {"ID": 1, "name": "n1", "clientURLs": [f"http://127.0.0.1:{asked.ports[0]}"]}
-    return message(asked, encoded(asked, members=[own, *members]))
+    members = [
+        {"ID": n, "name": f"n{n}", "clientURLs": client_urls} for n, client_urls in zip(numbers, urls, strict=True)
+    ]
+    own_entry = {"ID": 1, "name": "n1", "clientURLs": [f"http://127.0.0.1:{request.ports[0]}"]}
+    return message(request, encoded(request, members=[own_entry, *members]))
 
 
 _GZIP: Final = "Content-Encoding: gzip"

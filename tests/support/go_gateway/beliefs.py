@@ -56,8 +56,8 @@ def _without_timeouts(record: PeerRecord) -> PeerRecord:
 def _of_samples(record: RpcRecord, samples_s: Sequence[float]) -> RpcRecord:
     if not samples_s:
         return record
-    waited = rpc_record(record.count, record.error_count, [1e3 * sample for sample in samples_s])
-    return replace(waited, last_ms=record.last_ms, recent_ms=record.recent_ms)
+    sample_record = rpc_record(record.count, record.error_count, [1e3 * sample for sample in samples_s])
+    return replace(sample_record, last_ms=record.last_ms, recent_ms=record.recent_ms)
 
 
 def _after_snapshot(peer: PeerView, base: int) -> PeerView:

@@ -64,8 +64,8 @@ class ClientSocket(asyncio.Protocol):
         if self._is_hub_off or self._transport.is_closing():
             return
         try:
-            for received in self._reader.feed(data):
-                self._on_message(received)
+            for message in self._reader.feed(data):
+                self._on_message(message)
         except ValueError:
             self.drop()
 

@@ -65,8 +65,8 @@ class FrameReader:
     def feed(self, data: bytes) -> Iterator[Received]:
         """Buffer `data` and yield any complete messages."""
         self._buffer += data
-        while (found := self._next_frame()) is not None:
-            opcode, is_final, payload = found
+        while (next_frame := self._next_frame()) is not None:
+            opcode, is_final, payload = next_frame
             if opcode >= Opcode.CLOSE:
                 yield Received(opcode, payload)
                 continue

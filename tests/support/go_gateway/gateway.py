@@ -89,10 +89,10 @@ class FakeGoGateway:
         self._first_status_s = first_status_s
         self._tls = tls
         self._runner: web.AppRunner | None = None
-        self._ticking: asyncio.Task[None] | None = None
-        self._dying: asyncio.Task[None] | None = None
-        self._news = asyncio.Event()
-        self.until = partial(until, changed=self._news)
+        self._tick_task: asyncio.Task[None] | None = None
+        self._crash_task: asyncio.Task[None] | None = None
+        self._changed = asyncio.Event()
+        self.until = partial(until, changed=self._changed)
         self._stopped = asyncio.Event()
 
     async def __aenter__(self) -> Self:
@@ -103,8 +103,8 @@ class FakeGoGateway:
         self, kind: type[BaseException] | None, _error: BaseException | None, _trace: TracebackType | None
     ) -> None:
         await self.stop()
-        if self._dying is not None:
-            await self._dying
+        if self._crash_task is not None:
+            await self._crash_task
         if kind is None:
             assert not self.has_crashed, "a client disconnected before the first message, which can crash the gateway"
 
@@ -129,7 +129,7 @@ class FakeGoGateway:
         site = web.TCPSite(self._runner, HOST, self.port, ssl_context=self._tls, reuse_address=True)
         await site.start()
         self.port = self._runner.addresses[0][1]
-        self._ticking = asyncio.create_task(self._tick(), name="hub")
+        self._tick_task = asyncio.create_task(self._tick(), name="hub")
 
     async def stop(self) -> None:
         """Stop the server, and close all WebSockets without a Close frame."""
@@ -137,13 +137,13 @@ class FakeGoGateway:
         if runner is None:
             return
         self._stopped.set()
-        if self._ticking is not None:
-            self._ticking.cancel()
+        if self._tick_task is not None:
+            self._tick_task.cancel()
             with suppress(asyncio.CancelledError):
-                await self._ticking
+                await self._tick_task
         # A dropped client reconnects, and asyncio leaks a socket that it accepts while the server closes.
-        while accepting := [task for task in asyncio.all_tasks() if "_accept_connection" in repr(task.get_coro())]:
-            await asyncio.wait(accepting)
+        while accept_tasks := [task for task in asyncio.all_tasks() if "_accept_connection" in repr(task.get_coro())]:
+            await asyncio.wait(accept_tasks)
         for site in runner.sites:
             await site.stop()
         sockets = tuple(self.sockets)
@@ -151,7 +151,7 @@ class FakeGoGateway:
         await runner.cleanup()
         for socket in sockets:
             socket.abort()
-        self._news.set()
+        self._changed.set()
 
     def drop(self) -> None:
         """Close all WebSockets without a Close frame."""
@@ -179,7 +179,7 @@ class FakeGoGateway:
 
     def _note(self, request: web.Request, status: int) -> None:
         self.calls.append(f"{request.method} {request.path} {status}")
-        self._news.set()
+        self._changed.set()
 
     async def _answer_socket(self, request: web.Request) -> web.StreamResponse:
         if self.mode is Mode.PROXY_HANGS:
@@ -215,14 +215,14 @@ class FakeGoGateway:
         # Only `socket` closes the connection from now on: asyncio can't abort a TLS transport that was closed twice.
         request.protocol.transport = None
         self.sockets.add(socket)
-        self._news.set()
+        self._changed.set()
         greeting = asyncio.get_running_loop().call_later(self._first_status_s, self._greet, socket)
         try:
             await socket.is_closed.wait()
         finally:
             greeting.cancel()
             self.sockets.discard(socket)
-            self._news.set()
+            self._changed.set()
 
     def _greet(self, socket: ClientSocket) -> None:
         if self.mode.has_status:
@@ -231,7 +231,7 @@ class FakeGoGateway:
     def _on_client_left(self, socket: ClientSocket) -> None:
         if not socket.has_sent and socket.age_s < TOO_EARLY_S and self.is_running:
             self.has_crashed = True
-            self._dying = asyncio.create_task(self.stop(), name="panic")
+            self._crash_task = asyncio.create_task(self.stop(), name="panic")
 
 
 async def _without_server(_request: web.Request, response: web.StreamResponse) -> None:

@@ -73,8 +73,8 @@ class Rest:
         """Respond to a request."""
         if request.path == "/api/v1/auth/login":
             return await self._log_in(request)
-        scripted = self.script.get(request.path_qs) or self.script.get(request.path)
-        if scripted is None and request.path != STATUS_PATH:
+        scripted_response = self.script.get(request.path_qs) or self.script.get(request.path)
+        if scripted_response is None and request.path != STATUS_PATH:
             return NOT_FOUND
         if "Authorization" not in request.headers:
             return MISSING_AUTHORIZATION
@@ -83,8 +83,8 @@ class Rest:
             return INVALID_TOKEN if user is None else FORBIDDEN
         if self._mode() is Mode.RAFT_OFF and request.path.startswith("/admin/cluster/"):
             return RAFT_NOT_CONFIGURED
-        if scripted is not None:
-            return scripted
+        if scripted_response is not None:
+            return scripted_response
         return RAFT_DISABLED if self._mode() is Mode.RAFT_DISABLED else success(self._status())
 
     async def _log_in(self, request: web.Request) -> StubResponse:

@@ -28,9 +28,11 @@ Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
 
 def program_in(folder: Path, secrets: Secrets | None = None) -> ClusterManager:
     """Create a `ClusterManager` that stores saved clusters and journals in `folder`."""
-    saved = SavedClusters(folder)
+    saved_clusters = SavedClusters(folder)
     secrets = secrets or Secrets(lambda: None)
-    return ClusterManager(DemoOptions(), make_clock(), saved, secrets, journals=folder / "journals", scratch=folder)
+    return ClusterManager(
+        DemoOptions(), make_clock(), saved_clusters, secrets, journals=folder / "journals", scratch=folder
+    )
 
 
 @asynccontextmanager

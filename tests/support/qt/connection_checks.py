@@ -15,8 +15,8 @@ def add_results(
     """Add passing results for a server's steps, stopping with `failure` at step `until` if both are given."""
     for step in check_plan(address):
         if step is until and failure is not None:
-            found = failed(failure, server=MEMBER if address.source else SERVER)
-            check.add(address, CheckResult(address.name, step, took_s=0.1, **asdict(found)))
+            outcome = failed(failure, server=MEMBER if address.source else SERVER)
+            check.add(address, CheckResult(address.name, step, took_s=0.1, **asdict(outcome)))
             return
         if step is not CheckStep.TLS or address.is_encrypted:
             check.add(address, CheckResult(address.name, step, Outcome.OK, 0.012, "It works."))

@@ -47,9 +47,9 @@ def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
 def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, float]]:
     """Return all visible samples as `(seconds since the epoch, line name, value)`."""
     return [
-        (at_s, shown.line.name, value)
-        for shown in graph(panel, key).lines
-        for at_s, value in zip(shown.visible.times_s.tolist(), shown.visible.values.tolist(), strict=True)
+        (at_s, series.line.name, value)
+        for series in graph(panel, key).lines
+        for at_s, value in zip(series.visible.times_s.tolist(), series.visible.values.tolist(), strict=True)
     ]
 
 
@@ -58,9 +58,9 @@ def labels(panel: GraphsPanel) -> set[str]:
 
 
 def stack(panel: GraphsPanel) -> GraphStack:
-    found = drawn(panel).stack
-    assert found is not None
-    return found
+    graph_stack = drawn(panel).stack
+    assert graph_stack is not None
+    return graph_stack
 
 
 def legend(panel: GraphsPanel) -> list[list[str]]:
@@ -72,8 +72,8 @@ def legend(panel: GraphsPanel) -> list[list[str]]:
 
 
 def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
-    found = graph(panel, key).reading
-    return found.value.replace(NBSP, " "), " ".join(found.detail.split())
+    graph_reading = graph(panel, key).reading
+    return graph_reading.value.replace(NBSP, " "), " ".join(graph_reading.detail.split())
 
 
 def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:

@@ -46,9 +46,9 @@ def _place(widget: QWidget, at: QPoint | None) -> QPoint:
             at.setX(_INDICATOR_X)
     window = widget.window()
     place = widget.mapTo(window, at)
-    found = window.childAt(place) or window
+    top_widget = window.childAt(place) or window
     assert widget.isVisible(), f"{widget} is hidden"
-    assert found is widget or widget.isAncestorOf(found), f"{widget} is covered by {found}"
+    assert top_widget is widget or widget.isAncestorOf(top_widget), f"{widget} is covered by {top_widget}"
     return place
 
 
@@ -83,8 +83,8 @@ def turn_wheel(widget: QWidget, notches: int, at: QPoint | None = None) -> None:
     """Scroll the mouse wheel over a widget. Positive `notches` scroll up."""
     place = QPointF(widget.rect().center() if at is None else at)
     turn = QPoint(0, 120 * notches)
-    nothing = Qt.MouseButton.NoButton, NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
-    QApplication.sendEvent(widget, QWheelEvent(place, widget.mapToGlobal(place), QPoint(), turn, *nothing, False))
+    defaults = Qt.MouseButton.NoButton, NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
+    QApplication.sendEvent(widget, QWheelEvent(place, widget.mapToGlobal(place), QPoint(), turn, *defaults, False))
 
 
 def click_row(view: QAbstractItemView, index: QModelIndex, button: Qt.MouseButton = LEFT) -> None:
@@ -95,14 +95,14 @@ def click_row(view: QAbstractItemView, index: QModelIndex, button: Qt.MouseButto
 
 def links(text: QTextBrowser) -> dict[str, int]:
     """Map each link target to the position of the link's first character."""
-    found: dict[str, int] = {}
+    positions: dict[str, int] = {}
     block = text.document().begin()
     while block.isValid():
         for part in block.textFormats():
             if link := part.format.anchorHref():
-                found.setdefault(link, block.position() + part.start)
+                positions.setdefault(link, block.position() + part.start)
         block = block.next()
-    return found
+    return positions
 
 
 def click_link(text: QTextBrowser, target: str) -> None:
@@ -124,10 +124,10 @@ def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
         ]
         assert entries, f"no entry {title!r} among {[entry.text() for entry in current.actions()]}"
         # The click can delete the menu. With PySide6 6.10, so does `QAction.menu`, once the action is released.
-        below = QMenu.menuInAction(entries[0])
+        submenu = QMenu.menuInAction(entries[0])
         click(current, current.actionGeometry(entries[0]).center())
-        if isinstance(below, QMenu):
-            current = below
+        if isinstance(submenu, QMenu):
+            current = submenu
 
 
 def choose_action(action: QAction) -> None:
@@ -183,7 +183,7 @@ def pick_file(dialog: QFileDialog, path: Path) -> None:
 
 def answer(parent: QWidget, text: str) -> None:
     """Click the button labelled `text` in the parent's open message box."""
-    (box,) = (found for found in parent.findChildren(QMessageBox) if found.isVisible())
+    (box,) = (child for child in parent.findChildren(QMessageBox) if child.isVisible())
     click(next(button for button in box.buttons() if button.text().replace("&", "") == text))
 
 
