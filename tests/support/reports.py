@@ -1,4 +1,4 @@
-"""Writes recordings and their reports, and parses the reports as a browser does."""
+"""Write recordings, generate HTML reports from them, and parse the reports."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -25,7 +25,7 @@ _EMPTY = frozenset({"meta", "br", "link", "img", "input", "hr"})
 
 
 def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | None = None) -> Path:
-    """Write one session per sequence of observations, as the recorder does."""
+    """Write each sequence of observations as a run, like the recorder."""
     connection = create_recording(path)
     writer = Writer(connection)
     writer.describe(ABOUT if about is None else about)
@@ -46,42 +46,42 @@ def real_recording(folder: Path, name: str) -> Path:
 def record_with_a_hole(
     path: Path, before: Sequence[Observation], lost: Sequence[Observation], after: Sequence[Observation]
 ) -> Path:
-    """Write one session without the `lost` observations, and with a checkpoint after the first one that follows."""
+    """Write a run with a gap in place of `lost`, and a checkpoint after the first observation following the gap."""
     connection = create_recording(path)
     writer = Writer(connection)
     writer.describe(ABOUT)
     first = before[0].received_ns // 1_000
     writer.begin_run(before[0].received_ns, first, "0.1.0", FOLD_VERSION)
-    picture = blank_projection(before[0].received_ns, first)
-    apply_to(writer, picture, before)
+    projection = blank_projection(before[0].received_ns, first)
+    apply_to(writer, projection, before)
     for observation in lost:
-        picture.apply(observation)
+        projection.apply(observation)
     writer.write([RecordingGap(lost[0].received_ns, after[0].received_ns, "disk full", len(lost))])
-    apply_to(writer, picture, after[:1])
-    writer.write([checkpoint_of(picture, {})])
-    apply_to(writer, picture, after[1:])
+    apply_to(writer, projection, after[:1])
+    writer.write([checkpoint_of(projection, {})])
+    apply_to(writer, projection, after[1:])
     connection.close()
     return path
 
 
-def apply_to(writer: Writer, picture: ClusterProjection, seen: Sequence[Observation]) -> None:
-    """Process and write the observations, with regular checkpoints."""
-    kept: Versions = {}
-    waiting: list[Item] = []
-    for number, observation in enumerate(seen, start=1):
-        waiting.append(picture.apply(observation))
+def apply_to(writer: Writer, projection: ClusterProjection, observations: Sequence[Observation]) -> None:
+    """Apply observations to a projection and write them, with periodic checkpoints."""
+    series_versions: Versions = {}
+    batch: list[Item] = []
+    for number, observation in enumerate(observations, start=1):
+        batch.append(projection.apply(observation))
         if number % CHECKPOINT_EVERY == 0:
-            waiting.append(checkpoint_of(picture, kept))
-            kept = versions(picture.series)
-        if len(waiting) >= _BATCH:
-            writer.write(waiting)
-            waiting = []
-    writer.write(waiting)
+            batch.append(checkpoint_of(projection, series_versions))
+            series_versions = versions(projection.series)
+        if len(batch) >= _BATCH:
+            writer.write(batch)
+            batch = []
+    writer.write(batch)
 
 
 @dataclass
 class Element:
-    """An element of a page. `parts` has its texts and child elements."""
+    """An HTML element. `parts` contains its text nodes and child elements."""
 
     tag: str
     attributes: dict[str, str]
@@ -89,7 +89,7 @@ class Element:
 
     @property
     def text(self) -> str:
-        """The visible text, with single spaces."""
+        """The text content, with whitespace collapsed."""
         return " ".join("".join(self._texts()).split())
 
     def all(self, tag: str = "", **attributes: str) -> list["Element"]:
@@ -98,8 +98,8 @@ class Element:
 
     def one(self, tag: str = "", **attributes: str) -> "Element":
         """Return the only descendant that matches."""
-        (found,) = self.all(tag, **attributes)
-        return found
+        (element,) = self.all(tag, **attributes)
+        return element
 
     def classes(self) -> set[str]:
         """Return the CSS classes."""
@@ -108,9 +108,9 @@ class Element:
     def _matches(self, tag: str, attributes: dict[str, str]) -> bool:
         if tag and self.tag != tag:
             return False
-        words = attributes.get("class_")
+        css_class = attributes.get("class_")
         rest = {name: value for name, value in attributes.items() if name != "class_"}
-        return (words is None or words in self.classes()) and all(
+        return (css_class is None or css_class in self.classes()) and all(
             self.attributes.get(name) == value for name, value in rest.items()
         )
 
@@ -130,7 +130,7 @@ class Element:
 
 
 class _Reader(HTMLParser):
-    """Fails if an element is not closed."""
+    """A strict HTML parser that fails on unclosed elements."""
 
     def __init__(self) -> None:
         super().__init__(convert_charrefs=True)
@@ -159,7 +159,7 @@ class _Reader(HTMLParser):
 
 
 def read_page(text: str) -> Element:
-    """Parse a page. Fails if an element is not closed."""
+    """Parse HTML into an element tree, failing on unclosed elements."""
     reader = _Reader()
     reader.feed(text)
     reader.close()
@@ -174,7 +174,7 @@ def report(
     until_ns: int | None = None,
     **options: Any,
 ) -> Element:
-    """Write the report of a recording, by default in UTC, and parse it."""
+    """Generate and parse a recording's report. The time zone defaults to UTC."""
     path = recording.with_suffix(".html")
     arguments: dict[str, Any] = {
         "zone": UTC,
@@ -190,14 +190,14 @@ def section(page: Element, heading: str) -> Element:
 
 
 def opening(page: Element) -> dict[str, str]:
-    """Return the `Title`, and the paragraphs below it by their labels."""
+    """Return the report's summary paragraphs by label, with the main heading under `Title`."""
     summary = page.one("dl", class_="opening")
     paragraphs = zip(summary.all("dt"), summary.all("dd"), strict=True)
     return {"Title": page.one("h1").text} | {label.text: paragraph.text for label, paragraph in paragraphs}
 
 
 def sentences(page: Element) -> list[str]:
-    """Return the rows of *What happened*: time and sentence, and then end and duration if there are any."""
+    """Return the "What happened" rows as text: time and description, then end time and duration if present."""
     rows = [row.all("td") for table in page.all("table", class_="happened") for row in table.all("tr")[1:]]
     texts = ([cell.text for cell in row] for row in rows)
     return [" · ".join(filter(None, (f"{at} {text}", *rest))) for at, _sign, text, *rest in texts]

@@ -1,4 +1,4 @@
-"""Forged tokens."""
+"""Forged JWTs for authentication tests."""
 
 import base64
 import hmac
@@ -7,13 +7,13 @@ from typing import Any
 
 
 def encoded(part: Any) -> str:
-    """Encode bytes, or any other value as JSON, as a part of a JWT."""
+    """Encode a JWT segment. Values other than bytes are JSON-encoded first."""
     data = part if isinstance(part, bytes) else json.dumps(part).encode()
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
 
 def decoded(part: str) -> dict[str, Any]:
-    """Return the content of a part of a JWT."""
+    """Decode a JWT's header or payload segment."""
     result: dict[str, Any] = json.loads(base64.urlsafe_b64decode(part + "=" * (-len(part) % 4)))
     return result
 
@@ -25,14 +25,14 @@ def signed(head: dict[str, Any], claims: dict[str, Any], key: bytes = b"secret",
 
 
 def forgeries(token: str) -> dict[str, str]:
-    """Return invalid tokens that are made from a valid one, by the name of the attack."""
+    """Return invalid variants of a valid token, keyed by attack name."""
     first, second, third = token.split(".")
     head = decoded(first)
     claims = decoded(second)
     later = {**claims, "exp": claims["exp"] + 10**6}
     signature = base64.urlsafe_b64decode(third + "=" * (-len(third) % 4))
     public = b"-----BEGIN PUBLIC KEY-----\nMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE\n-----END PUBLIC KEY-----\n"
-    made = {
+    tokens = {
         "empty signature": f"{first}.{second}.",
         "no signature": f"{first}.{second}",
         "only a head": first,
@@ -64,5 +64,5 @@ def forgeries(token: str) -> dict[str, str]:
         "bytes": "%00%ff",
     }
     for name in ("none", "None", "NONE", "nOnE", ""):
-        made[f"alg {name!r}"] = f"{encoded({**head, 'alg': name})}.{second}."
-    return made
+        tokens[f"alg {name!r}"] = f"{encoded({**head, 'alg': name})}.{second}."
+    return tokens

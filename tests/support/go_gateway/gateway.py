@@ -1,4 +1,4 @@
-"""A stub of the real Go gateway, without a cluster: its responses, messages and crashes."""
+"""A fake Go gateway that reproduces the real one's responses, messages and crashes without a cluster."""
 
 import asyncio
 import base64
@@ -30,9 +30,12 @@ from tests.support.waiting import until
 HOST: Final = "127.0.0.1"
 CADENCE_S: Final = 5.0
 FIRST_STATUS_S: Final = 0.002
-"""A separate goroutine sends the first status shortly after the upgrade."""
+"""Delay between the upgrade and the first status, which the Go gateway sends from a separate goroutine."""
 TOO_EARLY_S: Final = 0.4
-"""The real gateway crashes if a client disconnects within a few ms. Our client waits 0.5 s, which this checks."""
+"""Connection age below which a disconnect before the first message crashes the fake.
+
+The real gateway is only vulnerable for a few milliseconds. The larger value checks that our client waits 0.5 s.
+"""
 MAGIC: Final = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 ACCEPTANCE: Final = (
     b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: "
@@ -51,15 +54,16 @@ CAPTURES: Final = Path(__file__).parents[2] / "fixtures" / "captures"
 
 
 class FakeGoGateway:
-    """One gateway of one node. As a context manager it runs, and fails the test if a client made it crash.
+    """A fake gateway for one node. Use it as a context manager, which fails the test if a client crashed it.
 
-    mode:        can be changed at any time, and affects what happens next
-    accounts:    its own users and tokens
-    rest:        the responses to GET requests of an administrator, by path or by path with query. They are those of a
-                 captured leader at first; the status is `status`, unless it is set here too
-    cadence_s:   the time between two `status_update`, None for never. All clients receive them at the same time
-    has_crashed: a client disconnected before the first message and within `TOO_EARLY_S`
-    calls:       method, path and status of each request, without the query
+    Attributes:
+        mode: The failure mode. Can be changed while running.
+        accounts: This gateway's users and tokens.
+        rest: Responses to admin GET requests, keyed by path with optional query. Initially a captured leader's
+            responses. The status endpoint returns `status` unless overridden here.
+        cadence_s: Interval between `status_update` broadcasts, or None to disable them.
+        has_crashed: Whether a client disconnected before the first message and within `TOO_EARLY_S`.
+        calls: Method, path (without query) and response status of each request.
     """
 
     def __init__(
@@ -85,10 +89,10 @@ class FakeGoGateway:
         self._first_status_s = first_status_s
         self._tls = tls
         self._runner: web.AppRunner | None = None
-        self._ticking: asyncio.Task[None] | None = None
-        self._dying: asyncio.Task[None] | None = None
-        self._news = asyncio.Event()
-        self.until = partial(until, changed=self._news)
+        self._tick_task: asyncio.Task[None] | None = None
+        self._crash_task: asyncio.Task[None] | None = None
+        self._changed = asyncio.Event()
+        self.until = partial(until, changed=self._changed)
         self._stopped = asyncio.Event()
 
     async def __aenter__(self) -> Self:
@@ -99,23 +103,23 @@ class FakeGoGateway:
         self, kind: type[BaseException] | None, _error: BaseException | None, _trace: TracebackType | None
     ) -> None:
         await self.stop()
-        if self._dying is not None:
-            await self._dying
+        if self._crash_task is not None:
+            await self._crash_task
         if kind is None:
             assert not self.has_crashed, "a client disconnected before the first message, which can crash the gateway"
 
     @property
     def url(self) -> str:
-        """Return the base URL. The port is known after `start`."""
+        """The base URL. The port is assigned by `start`."""
         return f"{'http' if self._tls is None else 'https'}://{HOST}:{self.port}"
 
     @property
     def is_running(self) -> bool:
-        """Return whether the gateway is running."""
+        """Whether the gateway is running."""
         return self._runner is not None
 
     async def start(self) -> None:
-        """Start the server, on the same port as before if there was one."""
+        """Start the server, reusing the previous port after a restart."""
         app = web.Application()
         app.router.add_route("*", "/{path:.*}", self._answer)
         app.on_response_prepare.append(_without_server)
@@ -125,7 +129,7 @@ class FakeGoGateway:
         site = web.TCPSite(self._runner, HOST, self.port, ssl_context=self._tls, reuse_address=True)
         await site.start()
         self.port = self._runner.addresses[0][1]
-        self._ticking = asyncio.create_task(self._tick(), name="hub")
+        self._tick_task = asyncio.create_task(self._tick(), name="hub")
 
     async def stop(self) -> None:
         """Stop the server, and close all WebSockets without a Close frame."""
@@ -133,13 +137,13 @@ class FakeGoGateway:
         if runner is None:
             return
         self._stopped.set()
-        if self._ticking is not None:
-            self._ticking.cancel()
+        if self._tick_task is not None:
+            self._tick_task.cancel()
             with suppress(asyncio.CancelledError):
-                await self._ticking
+                await self._tick_task
         # A dropped client reconnects, and asyncio leaks a socket that it accepts while the server closes.
-        while accepting := [task for task in asyncio.all_tasks() if "_accept_connection" in repr(task.get_coro())]:
-            await asyncio.wait(accepting)
+        while accept_tasks := [task for task in asyncio.all_tasks() if "_accept_connection" in repr(task.get_coro())]:
+            await asyncio.wait(accept_tasks)
         for site in runner.sites:
             await site.stop()
         sockets = tuple(self.sockets)
@@ -147,7 +151,7 @@ class FakeGoGateway:
         await runner.cleanup()
         for socket in sockets:
             socket.abort()
-        self._news.set()
+        self._changed.set()
 
     def drop(self) -> None:
         """Close all WebSockets without a Close frame."""
@@ -175,7 +179,7 @@ class FakeGoGateway:
 
     def _note(self, request: web.Request, status: int) -> None:
         self.calls.append(f"{request.method} {request.path} {status}")
-        self._news.set()
+        self._changed.set()
 
     async def _answer_socket(self, request: web.Request) -> web.StreamResponse:
         if self.mode is Mode.PROXY_HANGS:
@@ -200,7 +204,7 @@ class FakeGoGateway:
 
     async def _hold(self, request: web.Request) -> None:
         transport = _transport(request)
-        accept = base64.b64encode(hashlib.sha1((request.headers["Sec-WebSocket-Key"] + MAGIC).encode()).digest())  # noqa: S324  # as RFC 6455 wants it
+        accept = base64.b64encode(hashlib.sha1((request.headers["Sec-WebSocket-Key"] + MAGIC).encode()).digest())  # noqa: S324  # required by RFC 6455
         transport.write(ACCEPTANCE + accept + b"\r\n\r\n")
         socket = ClientSocket(
             transport,
@@ -211,14 +215,14 @@ class FakeGoGateway:
         # Only `socket` closes the connection from now on: asyncio can't abort a TLS transport that was closed twice.
         request.protocol.transport = None
         self.sockets.add(socket)
-        self._news.set()
+        self._changed.set()
         greeting = asyncio.get_running_loop().call_later(self._first_status_s, self._greet, socket)
         try:
             await socket.is_closed.wait()
         finally:
             greeting.cancel()
             self.sockets.discard(socket)
-            self._news.set()
+            self._changed.set()
 
     def _greet(self, socket: ClientSocket) -> None:
         if self.mode.has_status:
@@ -227,7 +231,7 @@ class FakeGoGateway:
     def _on_client_left(self, socket: ClientSocket) -> None:
         if not socket.has_sent and socket.age_s < TOO_EARLY_S and self.is_running:
             self.has_crashed = True
-            self._dying = asyncio.create_task(self.stop(), name="panic")
+            self._crash_task = asyncio.create_task(self.stop(), name="panic")
 
 
 async def _without_server(_request: web.Request, response: web.StreamResponse) -> None:
