@@ -109,14 +109,14 @@ class Cluster:
         If the consumer falls behind by `MAX_WAITING` events or 16 MiB, the oldest events are dropped.
         """
         waiting: asyncio.Queue[int | None] = asyncio.Queue()
-        kept = EventCache()
+        cache = EventCache()
         numbers = itertools.count()
 
         def listener(_observation: Observation, events: tuple[Event, ...]) -> None:
             for event in events:
                 if waiting.qsize() == MAX_WAITING:
-                    kept.pop(waiting.get_nowait() or 0)
-                kept.put(number := next(numbers), event)
+                    cache.pop(waiting.get_nowait() or 0)
+                cache.put(number := next(numbers), event)
                 waiting.put_nowait(number)
 
         def end(_running: "asyncio.Task[None]") -> None:
@@ -126,7 +126,7 @@ class Cluster:
         self._running.add_done_callback(end)
         try:
             while (number := await waiting.get()) is not None:
-                if (event := kept.pop(number)) is not None:
+                if (event := cache.pop(number)) is not None:
                     yield event
             if not self._running.cancelled():
                 self._running.result()  # re-raises the monitor's exception

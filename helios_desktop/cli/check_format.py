@@ -9,16 +9,16 @@ from helios_desktop.core.sources.check_results import CheckResult, Outcome
 from helios_desktop.core.system.command_line import is_utf_8
 from helios_desktop.core.system.terminal import printable
 
-_SIGNS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
-_ASCII_SIGNS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}
+_SYMBOLS: Final = {Outcome.OK: "✓", Outcome.FAILED: "✗", Outcome.SKIPPED: "–", Outcome.NOTE: "!"}
+_ASCII_SYMBOLS: Final = {Outcome.OK: "+", Outcome.FAILED: "x", Outcome.SKIPPED: "-", Outcome.NOTE: "!"}
 _DURATION_WIDTH: Final = len(latency_text(1_250))
 
 
 def step_lines(name: str, result: CheckResult | DiagnosticResult | ChannelResult, out: TextIO) -> str:
     """Format a step result as symbol, padded name, duration and message, with any advice on a second line."""
     duration = "" if result.outcome is Outcome.SKIPPED else latency_text(round(result.took_s * 1000))
-    sign = (_SIGNS if is_utf_8(out) else _ASCII_SIGNS)[result.outcome]
-    head = f"{sign} {name}  {duration.rjust(_DURATION_WIDTH)}  "
+    symbol = (_SYMBOLS if is_utf_8(out) else _ASCII_SYMBOLS)[result.outcome]
+    head = f"{symbol} {name}  {duration.rjust(_DURATION_WIDTH)}  "
     line = head + printable(result.text)
     return f"{line}\n{' ' * len(head)}{printable(result.advice)}" if result.advice else line
 

@@ -52,7 +52,7 @@ def step_name(step: DiagnosticStep) -> str:
     return step.name.capitalize()
 
 
-def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[DiagnosticResult]:
+def run_diagnostics(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[DiagnosticResult]:
     """Run all checks, yielding each result as it completes. Must not be called from a running event loop."""
     checks: dict[DiagnosticStep, Callable[[], StepConclusion]] = {
         DiagnosticStep.VERSIONS: _check_versions,
@@ -62,8 +62,10 @@ def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[D
 
     for step, check in checks.items():
         started = time.perf_counter()
-        verdict = check()
-        yield DiagnosticResult(step, verdict.outcome, time.perf_counter() - started, verdict.text, verdict.advice)
+        conclusion = check()
+        yield DiagnosticResult(
+            step, conclusion.outcome, time.perf_counter() - started, conclusion.text, conclusion.advice
+        )
 
 
 def _failed(text: str, advice: str) -> StepConclusion:

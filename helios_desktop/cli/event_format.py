@@ -22,7 +22,7 @@ _COLOURS: Final = {
 }
 _DIM: Final = "\x1b[2m"
 _RESET: Final = "\x1b[0m"
-_INFERRED_SIGN: Final = "ƒ"
+_INFERRED_SYMBOL: Final = "ƒ"
 _TYPE_WIDTH: Final = 18
 _MAX_TYPE_CHARACTERS: Final = 64
 _MAX_NAME_WIDTH: Final = 32
@@ -82,7 +82,7 @@ class EventFormatter:
         self._name_width = max(self._name_width, len(name) + (0 if event.node else _NODE_WIDTH))
         name = name.ljust(self._name_width)
         event_type = printable(event.type)[:_MAX_TYPE_CHARACTERS].ljust(_TYPE_WIDTH)
-        text = escaped(f"{_INFERRED_SIGN} {summary(event)}" if event.is_derived else summary(event))
+        text = escaped(f"{_INFERRED_SYMBOL} {summary(event)}" if event.is_derived else summary(event))
         if self._is_coloured:
             event_type = _coloured(event_type, _COLOURS[event.severity])
         start = line_start(event.at_ns, event.severity, self._zone, is_coloured=self._is_coloured)
@@ -92,8 +92,8 @@ class EventFormatter:
 def line_start(at_ns: int, severity: Severity, zone: tzinfo | None, *, is_coloured: bool) -> str:
     """Format the timestamp and severity symbol that prefix a line. Uses local time if `zone` is None."""
     time = log_time_text(at_ns, zone, digits=3)
-    sign = SEVERITY_SYMBOLS[severity]
-    return f"{_coloured(time, _DIM)} {_coloured(sign, _COLOURS[severity])}" if is_coloured else f"{time} {sign}"
+    symbol = SEVERITY_SYMBOLS[severity]
+    return f"{_coloured(time, _DIM)} {_coloured(symbol, _COLOURS[severity])}" if is_coloured else f"{time} {symbol}"
 
 
 def _coloured(text: str, colour: str) -> str:

@@ -53,13 +53,13 @@ def recording_argument(callback: Callback) -> Callback:
 
 
 @asynccontextmanager
-async def judged_recording(path: Path, *, reanalyzes: bool) -> AsyncIterator[Path]:
+async def prepare_recording(path: Path, *, reanalyzes: bool) -> AsyncIterator[Path]:
     """Yield the recording's path, or a temporary reanalyzed copy for `--reanalyze`. Raises `CommandError`."""
     from helios_desktop.core.recordings import loader, saving  # noqa: PLC0415 - numpy would delay --help
 
     if not reanalyzes:
         with suppress(RecordingError), opened(path) as reader:  # the command reports read errors later
-            if remark := loader.version_remark(reader):
+            if remark := loader.version_notice(reader):
                 print_message(sys.stderr, remark)
         yield path
         return

@@ -27,8 +27,8 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     from helios_desktop.core.monitor import journal_lookup  # noqa: PLC0415 - numpy would delay --help
 
     key = journal_lookup.parse_key(*_addresses_and_id(name))
-    listed = journal_lookup.list_histories(journal_folder())
-    history = journal_lookup.find_history(listed, key)
+    listed = journal_lookup.list_journals(journal_folder())
+    history = journal_lookup.find_journal(listed, key)
 
     # An unidentifiable journal may belong to this cluster, unless it is older than the match or the saved cluster
     # already owns a journal.

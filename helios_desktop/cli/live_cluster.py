@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.output import Output, print_ending, print_message
+from helios_desktop.cli.output import Output, print_exit_message, print_message
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import ResolvedSource, open_cluster_config
 from helios_desktop.core.alerts.alerting import notifying
@@ -103,14 +103,14 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
     return settings.alerts
 
 
-class Watch:
+class MonitorRunner:
     """Runs a monitor for a command, handling signals, the time limit and connection failures.
 
     Args:
         monitor: A monitor that has not been started.
         report: Called with a message if the cluster is down at startup, or a server later rejects the connection.
         on_connected: Called once, after the first valid status.
-        is_patient: Whether to keep retrying an address that has never worked, even though it may be a typo.
+        retries_new_addresses: Whether to keep retrying an address that has never worked, even though it may be a typo.
     """
 
     def __init__(
@@ -119,7 +119,7 @@ class Watch:
         report: Callable[[str], None],
         on_connected: Callable[[], None] = lambda: None,
         *,
-        is_patient: bool = False,
+        retries_new_addresses: bool = False,
     ) -> None:
         self.counters = EventCounters(monitor)
         self._monitor = monitor
@@ -130,7 +130,7 @@ class Watch:
         self._first_connection = FirstConnection(
             needs_status=Topic.STATUS in monitor.topics,
             gateways=gateways,
-            is_known=is_patient or bool(config.saved_id) or monitor.knows_members,
+            is_known=retries_new_addresses or bool(config.saved_id) or monitor.knows_members,
         )
         self._refusals: dict[str, Cause] = {}
         self._result: asyncio.Future[CommandResult] = asyncio.get_running_loop().create_future()
@@ -295,11 +295,11 @@ async def print_live(
     Fails if a connection error requires user action, or no status arrives within `for_s`. If `prints_summary` is set,
     message counts are written to `err` at the end.
     """
-    watch = Watch(monitor, partial(print_message, err), on_connected)
-    output = Output(out, watch.stop)
-    result = await watch.run(for_s, make_listener(output))
+    runner = MonitorRunner(monitor, partial(print_message, err), on_connected)
+    output = Output(out, runner.stop)
+    result = await runner.run(for_s, make_listener(output))
     output.flush()
-    print_ending(err, result)
+    print_exit_message(err, result)
     if prints_summary and result.error is None and result.reason is not StopReason.OUTPUT_CLOSED:
-        err.write(watch.counters.summary() + "\n")
+        err.write(runner.counters.summary() + "\n")
     return result.code

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode
-from helios_desktop.cli.live_cluster import LiveCluster, Watch
+from helios_desktop.cli.live_cluster import LiveCluster, MonitorRunner
 from helios_desktop.cli.output import ProgressLine, print_message
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.appender import JournalAppender
@@ -87,7 +87,13 @@ async def create_recording(path: Path, config: ClusterConfig, now_ns: int, hint:
 
 
 async def record_live(
-    cluster: LiveCluster, path: Path, *, for_s: float | None, hint: str, err: TextIO, is_patient: bool = False
+    cluster: LiveCluster,
+    path: Path,
+    *,
+    for_s: float | None,
+    hint: str,
+    err: TextIO,
+    retries_new_addresses: bool = False,
 ) -> RecordingResult:
     """Record to a new file until the time limit expires, a signal arrives or the initial connection fails.
 
@@ -100,7 +106,7 @@ async def record_live(
         for_s: Recording duration, or None for no limit.
         hint: Advice to show if the file cannot be written.
         err: The stream for progress and messages.
-        is_patient: Whether to keep retrying an address that has never worked; see `Watch`.
+        retries_new_addresses: Whether to keep retrying an address that has never worked; see `MonitorRunner`.
 
     Raises:
         CommandError: The file cannot be written, or the first connection fails. The new file is removed.
@@ -110,25 +116,28 @@ async def record_live(
     progress = _RecordingProgress(appender, cluster.now_ns, err)
     duration = "until Ctrl-C" if for_s is None else f"for {amount_text(for_s, 's')}, or until Ctrl-C"
     connected = f"connected; recording {duration}"
-    watch = Watch(
-        monitor, progress.print_message, on_connected=lambda: progress.print_message(connected), is_patient=is_patient
+    runner = MonitorRunner(
+        monitor,
+        progress.print_message,
+        on_connected=lambda: progress.print_message(connected),
+        retries_new_addresses=retries_new_addresses,
     )
 
     display = Tasks()  # a failure in the progress display must not stop the recording
     display.start(progress.run(), "progress")
     try:
-        result = await watch.run(for_s, progress.count)
+        result = await runner.run(for_s, progress.count)
     finally:
         await display.close()
         progress.line.clear()
         lost = await monitor.close_recording()
         remove_lock(path)
 
-    if result.error is not None and not watch.has_seen_outage:
+    if result.error is not None and not runner.has_seen_outage:
         remove(path)
         raise result.error
     status = appender.status
-    return RecordingResult(result, watch.counters.summary(), lost, status.problem, status.set_aside)
+    return RecordingResult(result, runner.counters.summary(), lost, status.problem, status.set_aside)
 
 
 class _RecordingProgress:

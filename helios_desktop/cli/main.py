@@ -98,7 +98,7 @@ class _Program(SectionedCommand, click.Group):
             if misplaced:
                 hint = f"If you mean the command “{misplaced}”, put it first."
                 raise click.UsageError(f"{error.format_message()} {hint}", ctx) from error
-            similar = "" if first.startswith("-") else window.command_like(first, self.commands)
+            similar = "" if first.startswith("-") else window.closest_command(first, self.commands)
             if not similar:
                 raise
             raise click.UsageError(f"“{first}” is not a command. Did you mean “{similar}”?", ctx) from error

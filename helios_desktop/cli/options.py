@@ -28,7 +28,7 @@ _SECTIONS: Final = {
     "etcd": "--endpoints --metrics-port",
 }
 """Options by `--help` section. Unlisted options are command-specific and go in the first section."""
-_OF_CONNECTIONS: Final = range(ExitCode.CANNOT_CONNECT, ExitCode.NO_STATUS + 1)
+_CONNECTION_CODES: Final = range(ExitCode.CANNOT_CONNECT, ExitCode.NO_STATUS + 1)
 _HEALTH_CODES: Final = range(ExitCode.DEGRADED, ExitCode.HEALTH_UNKNOWN + 1)
 
 
@@ -73,7 +73,7 @@ def command(
     def declare(callback: Callback) -> click.Command:
         declared = click.command(name, SectionedCommand)(callback)
         connects = any(_section_of(option) == "Login" for option in declared.params)
-        unused_codes = set() if connects else set(_OF_CONNECTIONS)
+        unused_codes = set() if connects else set(_CONNECTION_CODES)
         if not reports_health:
             unused_codes.update(_HEALTH_CODES)
         codes = (f"{code.value:>5}  {text}" for code, text in MEANINGS.items() if code not in unused_codes)
@@ -138,7 +138,7 @@ def names(example: str) -> Callable[[str], frozenset[str]]:
 # Options
 
 
-def out(meaning: str, *, allows_dash: bool = False) -> Decorator:
+def out(help_text: str, *, allows_dash: bool = False) -> Decorator:
     """Return the `--out FILE` option, passed as `path`. If `allows_dash` is set, "-" selects stdout."""
 
     def refuse_dash(context: click.Context, _option: click.Parameter, path: Path) -> Path:
@@ -146,7 +146,7 @@ def out(meaning: str, *, allows_dash: bool = False) -> Decorator:
             raise click.BadParameter("“-” is not a file. To write to the terminal or a pipe, use “tail”.")
         return path
 
-    return click.option("--out", "path", metavar="FILE", type=FILE, required=True, callback=refuse_dash, help=meaning)
+    return click.option("--out", "path", metavar="FILE", type=FILE, required=True, callback=refuse_dash, help=help_text)
 
 
 json_lines: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")

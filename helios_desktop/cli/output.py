@@ -83,7 +83,7 @@ def print_message(stream: TextIO, message: object) -> None:
     stream.write(f"helios-desktop: {message}\n")
 
 
-def print_ending(stream: TextIO, result: CommandResult) -> None:
+def print_exit_message(stream: TextIO, result: CommandResult) -> None:
     """Print a stopped command's error, or a newline after the terminal's ^C echo."""
     if result.error is not None:
         print_message(stream, result.error)

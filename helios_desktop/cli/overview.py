@@ -6,7 +6,7 @@ from typing import Final, TextIO
 from helios_desktop.cli.event_format import line_start
 from helios_desktop.cli.live_cluster import print_live
 from helios_desktop.cli.output import Output
-from helios_desktop.core.cluster.headline import tunnel_doubt
+from helios_desktop.core.cluster.headline import tunnel_warning
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.projection import Listener
@@ -19,7 +19,7 @@ from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped, escaped_line, printable
-from helios_protocol.sorting import name_order
+from helios_protocol.sorting import natural_sort_key
 
 MAX_INCIDENTS: Final = 10
 
@@ -47,7 +47,7 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO) -> int:
             # Ignore the detail text, whose durations change every second, and pauses in client traffic.
             causes = [finding.cause for finding in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
-            content = health.headline, writes, health.tolerance, causes, rows, tunnel_doubt(state.active_observers)
+            content = health.headline, writes, health.tolerance, causes, rows, tunnel_warning(state.active_observers)
             if content != shown:
                 # Scripts expect the headline on the first line of each paragraph.
                 heading = map(escaped_line, (health.headline, health.detail))
@@ -73,7 +73,7 @@ def _add_incidents(lines: dict[tuple[str, int], str], events: Iterable[Event]) -
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
     """Return one line per member, sorted by name, followed by a blank line."""
-    members = sorted(health.members.values(), key=lambda member: name_order(member.id))
+    members = sorted(health.members.values(), key=lambda member: natural_sort_key(member.id))
     width = max((len(printable(member.id)) for member in members), default=0)
     return [f"  {printable(member.id):{width}}  {_member_status(member, state)}" for member in members] + [""]
 

@@ -10,7 +10,7 @@ from helios_desktop.core.system.terminal import is_in_background, unescaped
 CLEAR_LINE: Final = "\r\x1b[K"
 
 
-def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Ask | None:
+def terminal_prompt(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Ask | None:
     """Return a password prompt callback, or None if there is no terminal or the process is in the background."""
     if terminal_in is None or terminal_out is None:
         return None

@@ -6,7 +6,7 @@ from typing import TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.time_options import TimeRange, resolve_aloud
+from helios_desktop.cli.time_options import TimeRange, resolve_and_report
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event_filter import TimeWindow
@@ -34,7 +34,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> TimeWin
         raise CommandError(ExitCode.FAILURE, f"{path} is empty.")
     try:
         since_ns, until_ns = (
-            None if time is None else resolve_aloud(time, first_ns, last_ns, zone)
+            None if time is None else resolve_and_report(time, first_ns, last_ns, zone)
             for time in (bounds.since, bounds.until)
         )
     except TimeParseError as error:

@@ -18,8 +18,8 @@ from helios_desktop.cli.file_arguments import single_recording
 from helios_desktop.cli.history import resolve_history
 from helios_desktop.cli.options import Callback, combined, number
 from helios_desktop.cli.output import print_message
-from helios_desktop.cli.prompt import prompt_at
-from helios_desktop.cli.time_options import TimeRange, past_ns
+from helios_desktop.cli.prompt import terminal_prompt
+from helios_desktop.cli.time_options import TimeRange, resolve_past_time
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.connection_options import connection_options, endpoint_addresses
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
@@ -94,7 +94,7 @@ class ResolvedSource:
             return self, bounds
 
         def from_now(time: Instant | None) -> int | None:
-            return time if time is None or isinstance(time, int) else past_ns(time, zone)
+            return time if time is None or isinstance(time, int) else resolve_past_time(time, zone)
 
         return ResolvedSource(recording=path), TimeRange(from_now(bounds.since), from_now(bounds.until))
 
@@ -123,7 +123,7 @@ class ResolvedSource:
             saved_clusters=saved_clusters,
             secrets=secrets,
             environment=self.environment,
-            prompt=ask or prompt_at(sys.stdin, sys.stderr),
+            prompt=ask or terminal_prompt(sys.stdin, sys.stderr),
         )
 
 

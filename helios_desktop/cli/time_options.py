@@ -51,7 +51,7 @@ def instant(text: str) -> Instant:
         raise click.BadParameter(str(error)) from None
 
 
-def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
+def resolve_and_report(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
     """Resolve a time with `resolve`, and print the date and time zone assumed for a wall-clock time."""
     at_ns = resolve(given, first_ns, last_ns, zone)
     if isinstance(given, TimeOfDay | DateAndTime):
@@ -60,11 +60,11 @@ def resolve_aloud(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | No
     return at_ns
 
 
-def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
+def resolve_past_time(since: Instant, zone: tzinfo | None = None) -> int:
     """Resolve a time relative to now. Raises `click.UsageError` if it is invalid or in the future."""
     now_ns = time.time_ns()
     try:
-        since_ns = resolve_aloud(since, now_ns - DAY_NS + 1, now_ns, zone)
+        since_ns = resolve_and_report(since, now_ns - DAY_NS + 1, now_ns, zone)
     except TimeParseError as error:
         raise click.UsageError(str(error)) from None
     if since_ns >= now_ns:
@@ -85,18 +85,18 @@ def seconds(text: str) -> float:
     return span_ns(text) / NS
 
 
-def for_s(meaning: str) -> Decorator:
+def for_s(help_text: str) -> Decorator:
     """Return the `--for S` option, passed as `for_s` (None if omitted)."""
-    return click.option("--for", "for_s", metavar="S", type=seconds, help=meaning)
+    return click.option("--for", "for_s", metavar="S", type=seconds, help=help_text)
 
 
-def utc(meaning: str) -> Decorator:
+def utc(help_text: str) -> Decorator:
     """Return the `--utc` option, passed as `zone` (None for local time)."""
 
     def zone(_context: click.Context, _option: click.Parameter, is_utc: bool) -> tzinfo | None:
         return UTC if is_utc else None
 
-    return click.option("--utc", "zone", is_flag=True, callback=zone, help=meaning)
+    return click.option("--utc", "zone", is_flag=True, callback=zone, help=help_text)
 
 
 _since: Final = click.option(

@@ -24,10 +24,10 @@ from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.timeline.fault_rows import end_words
+from helios_desktop.core.timeline.fault_rows import end_label
 from helios_desktop.core.timeline.row import Query, Row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline
-from helios_desktop.demo.demo_cluster import DemoCluster, DemoOptions, demo_cluster, why_no_demo
+from helios_desktop.demo.demo_cluster import DemoCluster, DemoOptions, demo_cluster, format_demo_error
 from helios_system.tasks import in_background
 
 OUTPUT_FOLDER: Final = Path("build", "demo")
@@ -59,7 +59,7 @@ async def run_tour(options: DemoOptions, *, qt_problem: str, out: TextIO, err: T
         except DemoError as error:
             raise CommandError(ExitCode.FAILURE, f"The failover failed. {error}") from None
         except OSError as error:
-            raise CommandError(ExitCode.FAILURE, why_no_demo(error)) from None
+            raise CommandError(ExitCode.FAILURE, format_demo_error(error)) from None
 
         request = ExportRequest(Format.CSV, time.time_ns(), Query(), None)
         export = await run_job(
@@ -161,7 +161,7 @@ class _Failover:
 
 def _row_line(row: Row) -> str:
     parts = [time_text(row.at_ns, TimeStyle.LOCAL), SEVERITY_SYMBOLS[row.severity], row.text]
-    if row.end_ns is not None and (ending := end_words(row)):
+    if row.end_ns is not None and (ending := end_label(row)):
         parts.append(f"{ending} {time_text(row.end_ns, TimeStyle.LOCAL)}.")
     if row.duration and not row.is_lasting:
         parts.append(f"({row.duration})")

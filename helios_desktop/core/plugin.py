@@ -5,7 +5,7 @@ from types import ModuleType
 
 from helios_desktop.core.cluster.rules.adviser import ADVISERS, Adviser
 from helios_desktop.core.cluster.rules.catalog import add_rules
-from helios_desktop.core.config.connection_types import CHOICES, ConnectionType
+from helios_desktop.core.config.connection_types import CONNECTION_TYPES, ConnectionType
 from helios_desktop.core.sources.net.failures import FailureTexts, add_failure_texts
 from helios_desktop.core.sources.registry import add_source
 from helios_desktop.core.sources.source import Source
@@ -37,5 +37,5 @@ def register(plugin: Plugin) -> None:
     if plugin.rules is not None:
         add_rules(plugin.rules)
     add_failure_texts(plugin.failures)
-    if plugin.choice is not None and plugin.choice not in CHOICES:
-        CHOICES.append(plugin.choice)
+    if plugin.choice is not None and plugin.choice not in CONNECTION_TYPES:
+        CONNECTION_TYPES.append(plugin.choice)

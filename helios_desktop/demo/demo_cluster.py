@@ -54,7 +54,7 @@ class DemoCluster:
             environment="DEMO",
             follows_members=True,
             first_members=self.gateway.members(),
-            past=self.gateway.past,
+            seed_history=self.gateway.past,
         )
 
 
@@ -69,6 +69,6 @@ async def demo_cluster(options: DemoOptions) -> AsyncIterator[DemoCluster]:
         yield DemoCluster(gateway, DemoClient(gateway.url, gateway.username, gateway.password))
 
 
-def why_no_demo(error: OSError) -> str:
+def format_demo_error(error: OSError) -> str:
     """Format an error raised by `demo_cluster` as a user-facing message."""
     return f"The demo cluster cannot start: {error.strerror or error}."

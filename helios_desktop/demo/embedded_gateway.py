@@ -63,17 +63,17 @@ async def embedded_gateway(
         seed = secrets.randbits(32)
     simulation = Simulation(seed=seed, nodes=nodes, is_stable=True, settings=DEMO_SETTINGS)
 
-    def on_present() -> None:
+    def on_live() -> None:
         if has_random_faults:
             simulation.start_random_faults()
 
     if has_past:
-        past = DemoHistory(simulation, now_ns=time.time_ns, speed=speed, on_present=on_present)
+        past = DemoHistory(simulation, now_ns=time.time_ns, speed=speed, on_live=on_live)
         cluster = past.cluster
     else:
         past = None
         cluster = SimulatedCluster(simulation, now_ns=time.time_ns, speed=speed)
-        on_present()
+        on_live()
 
     admin = Account("admin", AccountRole.ADMIN)
     password = secrets.token_urlsafe(18)

@@ -10,7 +10,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_protocol.timestamps import NS, EpochNs
 
-PAST_S: Final = 300
+SEED_HISTORY_S: Final = 300
 """Length of the seeded history, chosen to fill the graphs' five-minute range."""
 CRASH_S: Final = 160
 """Offset of the leader crash in the history. The crash stays visible in the graphs for this long after startup."""
@@ -32,14 +32,14 @@ class DemoHistory:
 
     In that time, the leader crashes and restarts, and its messages are delayed for a while.
 
-    Serve `cluster` with a gateway, and pass this object to a monitor as `ClusterConfig.past`. The monitor
+    Serve `cluster` with a gateway, and pass this object to a monitor as `ClusterConfig.seed_history`. The monitor
     iterates over `observations`, which runs the simulation up to the current time.
 
     Args:
         simulation: A new simulation without random faults.
         now_ns: Returns the wall-clock time.
         speed: Simulated seconds per real second, once live.
-        on_present: Called once during iteration, when the simulation reaches the current time.
+        on_live: Called once during iteration, when the simulation reaches the current time.
 
     Attributes:
         since_ns: Start time of the history.
@@ -48,16 +48,16 @@ class DemoHistory:
     """
 
     def __init__(
-        self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float, on_present: Callable[[], None]
+        self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float, on_live: Callable[[], None]
     ) -> None:
         # The term is sampled on the first tick of each wall-clock period, so align the history to those periods.
         period_start_s = now_ns() // NS // _PERIOD_S * _PERIOD_S
-        self.since_ns = (period_start_s - PAST_S - _TICK_AT_S) * NS + NS // 2
+        self.since_ns = (period_start_s - SEED_HISTORY_S - _TICK_AT_S) * NS + NS // 2
         self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
 
         self._simulation = simulation
         self._now_ns = now_ns
-        self._on_present = on_present
+        self._on_live = on_live
         self._observed: list[Observation] = []
         self._observer = SimulationObserver(self.cluster, self.cluster.time_ns, self._observed.append)
         self._second = 0
@@ -101,11 +101,11 @@ class DemoHistory:
         yield from self.catch_up()
 
         self._is_live = True
-        self.cluster.catch_up(self._behind_ns() / NS, is_present=True)
+        self.cluster.catch_up(self._behind_ns() / NS, is_caught_up=True)
         self._send_periodic(0)
         self._observed.append(tick(self.cluster.time_ns()))
         self._observer.disconnect()
-        self._on_present()
+        self._on_live()
         yield from self._observed
 
     def _send_periodic(self, second: int) -> None:

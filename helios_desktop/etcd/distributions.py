@@ -114,7 +114,7 @@ _PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
 _LAST_LINES: Final = 500
 
 
-def programs_of(ca_file: str, period: str) -> dict[str, str]:
+def log_placeholders(ca_file: str, period: str) -> dict[str, str]:
     """Return the log command placeholders for the distribution with this CA file, defaulting to etcd under systemd."""
     found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
     programs: dict[str, str] = {}

@@ -16,7 +16,7 @@ _DEBOUNCE_MS: Final = 100
 """Debounce delay for file changes. Many editors briefly delete a file while saving it."""
 
 
-class FileWatch(QObject):
+class FileWatcher(QObject):
     """Debounced file watcher. Requires a QApplication.
 
     Handles missing files, replaced files and symbolic links. Missing parent directories are created.
@@ -69,7 +69,7 @@ class LiveSettings(QObject):
         self.file = file
         self.read: tuple[Settings, tuple[ConfigProblem, ...]] = file.read()
         """Parsed settings and their problems. Replaced atomically, so other threads can read it safely."""
-        self._watch: FileWatch | None = None
+        self._watch: FileWatcher | None = None
 
     @property
     def current(self) -> Settings:
@@ -96,7 +96,7 @@ class LiveSettings(QObject):
         A change to either file causes a `reload`, and emits `saved_clusters_changed`. Further calls are ignored.
         """
         if self._watch is None:
-            self._watch = FileWatch((self.file.path, saved_clusters), self)
+            self._watch = FileWatcher((self.file.path, saved_clusters), self)
             self._watch.changed.connect(self.reload)
             self._watch.changed.connect(self.saved_clusters_changed)
 

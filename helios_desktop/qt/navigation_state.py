@@ -11,7 +11,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.timeline.row import Row
-from helios_desktop.qt.pages import OnStartPage, Shown, is_same_cluster, source_of
+from helios_desktop.qt.pages import OnStartPage, TopLevelView, is_same_cluster, source_of
 from helios_protocol.timestamps import NS, EpochNs
 
 MIN_RANGE_S: Final = 1.0
@@ -58,7 +58,7 @@ class NavigationState:
         isolated: A mapping from graph key to the name of the only line to draw in that graph.
     """
 
-    shown: Shown = field(default_factory=OnStartPage)
+    shown: TopLevelView = field(default_factory=OnStartPage)
     at_ns: EpochNs | None = None
     paused_ns: EpochNs | None = None
     range_s: RangeS | None = None
@@ -92,7 +92,7 @@ class NavigationState:
 
     # Cluster, time and range
 
-    def with_shown(self, shown: Shown) -> "NavigationState":
+    def with_shown(self, shown: TopLevelView) -> "NavigationState":
         """Switch to a cluster, recording or page. Changing clusters resets all other state."""
         old = source_of(self.shown)
         new = source_of(shown)
@@ -169,7 +169,7 @@ class NavigationState:
         return replace(self, isolated=others if line is None else others | {graph: line})
 
 
-def bounded(range_s: RangeS, limits_s: RangeS) -> RangeS:
+def clamp_range(range_s: RangeS, limits_s: RangeS) -> RangeS:
     """Shift a time range into `limits_s`, shrinking it only if it does not fit, and never below `MIN_RANGE_S`.
 
     Args:
@@ -188,4 +188,4 @@ def _including(range_s: RangeS | None, at_s: float, present_s: float) -> RangeS 
     if range_s is None or range_s[0] <= at_s <= range_s[1]:
         return range_s
     half_s = (range_s[1] - range_s[0]) / 2
-    return bounded((at_s - half_s, at_s + half_s), (0, math.ceil(present_s)))
+    return clamp_range((at_s - half_s, at_s + half_s), (0, math.ceil(present_s)))

@@ -11,7 +11,7 @@ from helios_desktop.core.recordings.replay import Replay
 
 
 @dataclass(frozen=True)
-class Live:
+class LiveView:
     """View of an open cluster. `monitor` is None until the monitor has been created."""
 
     cluster: OpenCluster
@@ -19,7 +19,7 @@ class Live:
 
 
 @dataclass(frozen=True)
-class File:
+class RecordingView:
     """View of a recording.
 
     Attributes:
@@ -28,12 +28,12 @@ class File:
         path: The path that the user opened.
     """
 
-    live: Live | None
+    live: LiveView | None
     replay: Replay
     path: Path
 
 
-Content = Live | File
+Content = LiveView | RecordingView
 
 
 @dataclass(frozen=True)
@@ -51,24 +51,24 @@ class OnAllClusters:
 
 
 Page = OnStartPage | OnAllClusters
-Shown = Page | Content
+TopLevelView = Page | Content
 
 
-def content_of(shown: Shown) -> Content | None:
+def content_of(shown: TopLevelView) -> Content | None:
     """Return the current cluster or recording view, even if a page covers it, or None if there is none."""
     return shown.behind if isinstance(shown, Page) else shown
 
 
-def live_of(shown: Shown) -> Live | None:
+def live_of(shown: TopLevelView) -> LiveView | None:
     """Return the current live view, even if a page or recording covers it, or None if there is none."""
     content = content_of(shown)
-    return content.live if isinstance(content, File) else content
+    return content.live if isinstance(content, RecordingView) else content
 
 
-def source_of(shown: Shown) -> Monitor | Replay | None:
+def source_of(shown: TopLevelView) -> Monitor | Replay | None:
     """Return the current data source: the open replay, or else the live cluster's monitor, or None."""
     content = content_of(shown)
-    if isinstance(content, File):
+    if isinstance(content, RecordingView):
         return content.replay
     if content:
         return content.monitor
@@ -85,7 +85,7 @@ def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -
 # Transitions
 
 
-def with_file(shown: Shown, replay: Replay, path: Path) -> Shown:
+def with_file(shown: TopLevelView, replay: Replay, path: Path) -> TopLevelView:
     """Return the view of a recording.
 
     Args:
@@ -99,10 +99,10 @@ def with_file(shown: Shown, replay: Replay, path: Path) -> Shown:
     live = live_of(shown)
     if live is not None and live.monitor is not None and live.monitor.recording_path == replay.recording_path:
         return live
-    return File(live, replay, path)
+    return RecordingView(live, replay, path)
 
 
-def with_open_clusters(shown: Shown, clusters: Sequence[OpenCluster]) -> Shown:
+def with_open_clusters(shown: TopLevelView, clusters: Sequence[OpenCluster]) -> TopLevelView:
     """Return the view after the open clusters have changed to `clusters`.
 
     If the live cluster was closed, or there is none, the first cluster with a monitor takes its place.
@@ -110,12 +110,12 @@ def with_open_clusters(shown: Shown, clusters: Sequence[OpenCluster]) -> Shown:
     content = content_of(shown)
     before = live_of(shown)
     if before is not None and before.cluster in clusters:
-        live: Live | None = Live(before.cluster, before.cluster.monitor)
+        live: LiveView | None = LiveView(before.cluster, before.cluster.monitor)
     else:
-        live = next((Live(cluster, cluster.monitor) for cluster in clusters if cluster.monitor), None)
+        live = next((LiveView(cluster, cluster.monitor) for cluster in clusters if cluster.monitor), None)
     if live == before:
         return shown
-    after = replace(content, live=live) if isinstance(content, File) else live
+    after = replace(content, live=live) if isinstance(content, RecordingView) else live
     if isinstance(shown, Page) and shown != OnStartPage():
         return replace(shown, behind=after)
     return after or OnStartPage()

@@ -25,7 +25,7 @@ from helios_desktop.core.timeline.incident_description import IncidentDescriptio
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.navigation_state import NavigationState
 from helios_desktop.qt.navigator import LOADING, UNREADABLE, Navigator
-from helios_desktop.qt.pages import Page, Shown, is_same_cluster, source_of
+from helios_desktop.qt.pages import Page, TopLevelView, is_same_cluster, source_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import connection_summary
 from helios_protocol.sorting import sorted_names
@@ -109,7 +109,7 @@ class ViewContext(QObject):
             self._zone = zone
             self.appearance_changed.emit()
 
-    def _follow(self, before: Shown) -> None:
+    def _follow(self, before: TopLevelView) -> None:
         old = source_of(before)
         new = self.source
         if old is not None and not is_same_cluster(old, new):

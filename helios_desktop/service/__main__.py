@@ -4,13 +4,13 @@ import sys
 
 from helios_desktop.core.system.terminal import adapt_windows_streams
 from helios_desktop.service import cli
-from helios_system.root_safety import use_own_folders
+from helios_system.root_safety import ignore_untrusted_folders
 
 
 def main() -> int:
     """Prepare the process, run the command, and return its exit code."""
     adapt_windows_streams()
-    use_own_folders(cli.PROGRAM)
+    ignore_untrusted_folders(cli.PROGRAM)
     return cli.main()
 
 

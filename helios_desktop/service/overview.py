@@ -24,7 +24,7 @@ from helios_desktop.service.config.schema import ClusterSettings
 from helios_gateway.backend import BackendExtensions, Stream, StreamMessage
 from helios_gateway.simulation.engine.simulation import DEMO_SETTINGS, Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from helios_protocol.sorting import name_order
+from helios_protocol.sorting import natural_sort_key
 from helios_protocol.timestamps import EpochNs, timestamp_or_none
 from helios_system.tasks import Tasks
 
@@ -91,13 +91,13 @@ class Overview:
             for each of `incidents`) and `is_reading` (True while older incidents are loading).
         """
         rows, is_reading = self.rows()
-        lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
-        current = _latest_first(lasting.values())[:MAX_INCIDENTS]
-        past = [row for row in rows if row.incident.key not in lasting][: MAX_INCIDENTS - len(current)]
+        ongoing = {row.incident.key: row for row in open_rows(state, now_ns)}
+        current = _latest_first(ongoing.values())[:MAX_INCIDENTS]
+        past = [row for row in rows if row.incident.key not in ongoing][: MAX_INCIDENTS - len(current)]
 
         health = assess(state, now_ns)
         members = []
-        for member in sorted(health.members.values(), key=lambda member: name_order(member.id)):
+        for member in sorted(health.members.values(), key=lambda member: natural_sort_key(member.id)):
             node = state.nodes.get(member.id)
             lag = None if node is None else node.lag
             members.append(
@@ -220,7 +220,7 @@ class OverviewStream(Stream):
         return StreamMessage(self, "overview", overview)
 
 
-class WatchedSimulation(SimulatedCluster):
+class MonitoredSimulation(SimulatedCluster):
     """A `SimulatedCluster` that monitors itself to provide data for the web page.
 
     Args:
@@ -234,7 +234,7 @@ class WatchedSimulation(SimulatedCluster):
         self, simulation: Simulation, *, now_ns: Callable[[], EpochNs], speed: float = 1.0, description: str = ""
     ) -> None:
         super().__init__(simulation, now_ns=now_ns, speed=speed, description=description)
-        self.extras = BackendExtensions(streams=[OverviewStream(self.overview)])
+        self.extensions = BackendExtensions(streams=[OverviewStream(self.overview)])
         self._monitor: _SimulationMonitor | None = None
 
     async def run(self) -> None:
@@ -265,7 +265,7 @@ class _SimulationMonitor:
     def __init__(self, cluster: SimulatedCluster) -> None:
         self._cluster = cluster
         self._overview = Overview("Demo", "DEMO")
-        self._observer = SimulationObserver(cluster, time.time_ns, self._fold)
+        self._observer = SimulationObserver(cluster, time.time_ns, self._apply)
         self._state = ClusterState(now_ns=time.time_ns())
 
     def describe(self) -> dict[str, Any]:
@@ -273,15 +273,15 @@ class _SimulationMonitor:
         now_ns = time.time_ns()
         for node in self._cluster.members():
             self._observer.send_status(node)
-        self._fold(tick(now_ns))
+        self._apply(tick(now_ns))
         return self._overview.describe(self._state, now_ns)
 
-    def _fold(self, observation: Observation) -> None:
+    def _apply(self, observation: Observation) -> None:
         self._state, events = apply_observation(self._state, observation)
         self._overview.add(events)
 
 
-def simulate(settings: ClusterSettings) -> WatchedSimulation:
+def simulate(settings: ClusterSettings) -> MonitoredSimulation:
     """Create a simulated cluster from the [cluster] settings, with node1 as leader. Call its `run` to start it."""
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
     # The port serves node1, and only a leader has latencies to show.
@@ -289,4 +289,4 @@ def simulate(settings: ClusterSettings) -> WatchedSimulation:
         seed=seed, nodes=settings.nodes, is_stable=not settings.random_faults, favourite="node1", settings=DEMO_SETTINGS
     )
     description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
-    return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)
+    return MonitoredSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)

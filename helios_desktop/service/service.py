@@ -28,7 +28,7 @@ from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.gateway import Gateway, GatewayOptions, SourceError, Workload
 from helios_system.compat import IS_WINDOWS
-from helios_system.tasks import run_until_first_end
+from helios_system.tasks import run_until_first_completed
 
 _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
@@ -149,7 +149,7 @@ class GatewayService:
                 announce()
                 self._notifier.send(READY=1, STATUS=_SERVING)
                 try:
-                    await run_until_first_end(
+                    await run_until_first_completed(
                         self._serve_until_stopped(), self._gateway.failed.wait(), *self._background()
                     )
                 except Exception:  # noqa: BLE001 - it is logged
@@ -234,7 +234,7 @@ class GatewayService:
     async def _serve_until_stopped(self) -> None:
         await self._stop.wait()
         self._announce_stop()
-        await run_until_first_end(self._gateway.drain(self._config.server.drain_s), self._stop_now.wait())
+        await run_until_first_completed(self._gateway.drain(self._config.server.drain_s), self._stop_now.wait())
 
     def _announce_stop(self) -> None:
         shutdown_s = self._config.server.drain_s + _SHUTDOWN_S

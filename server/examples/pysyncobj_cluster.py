@@ -83,16 +83,16 @@ class TimedTransport(TCPTransport):  # type: ignore[misc]  # PySyncObj has no ty
 
     totals: ClassVar[dict[str, float]] = {}
     by_address: ClassVar[dict[str, RoundTrips]] = {}
-    leaders_time: float | None = None
+    leader_timestamp: float | None = None
 
     def send(self, node: Any, message: dict[str, Any]) -> Any:
         """Send a Raft message with a timestamp attached."""
-        sent = time.monotonic() if message["type"] == "append_entries" else self.leaders_time
+        sent = time.monotonic() if message["type"] == "append_entries" else self.leader_timestamp
         return super().send(node, message | {"sent": sent})
 
     def _onMessageReceived(self, node: Any, message: dict[str, Any]) -> None:  # noqa: N802 - PySyncObj's name
         if message["type"] == "append_entries":
-            self.leaders_time = message["sent"]
+            self.leader_timestamp = message["sent"]
         elif message["type"] == "next_node_idx" and message.get("sent"):
             took_ms = (time.monotonic() - message["sent"]) * 1000
             old = self.totals

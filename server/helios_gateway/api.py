@@ -13,21 +13,21 @@ from typing import Any, Final, NamedTuple, Self
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts, check_username, is_valid_password
 from helios_gateway.admission.access import AccessRules
 from helios_gateway.admission.addresses import ANY_ADDRESS, MAX_PORT, is_loopback
-from helios_gateway.admission.limits import guest_limits
+from helios_gateway.admission.limits import embedded_limits
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.node.backend import NodeBackend
-from helios_gateway.node.messages import Converter
+from helios_gateway.node.messages import MessageConverter
 from helios_protocol.message_types import PUBLISHABLE_TYPES
 
 __all__ = ["NodeGateway"]
 
 _Data = Mapping[str, Any]
-_MAX_WAITING: Final = 10_000
+_MAX_QUEUED_MESSAGES: Final = 10_000
 """Maximum number of published messages queued for the gateway thread."""
 _EXIT_S: Final = 2.0
 
 
-class _Running(NamedTuple):
+class _GatewayThread(NamedTuple):
     """A running gateway's thread, event loop and stop event."""
 
     thread: threading.Thread
@@ -89,15 +89,15 @@ class NodeGateway:
 
         rules = AccessRules(allowed_hosts=(host, *allowed_hosts), is_proxied=behind_proxy, readonly_may_watch=True)
         self._options = GatewayOptions(
-            _accounts(admins, viewers or {}), host, port, rules=rules, limits=guest_limits(), tls=tls
+            _accounts(admins, viewers or {}), host, port, rules=rules, limits=embedded_limits(), tls=tls
         )
-        self._converter = Converter()
+        self._converter = MessageConverter()
         self._node = NodeBackend({"status": status, "latency": latency, "uptime": uptime}, self._converter)
 
         self._waiting: deque[object] = deque()
         self._has_dropped = False
         self._pid = os.getpid()
-        self._running: _Running | None = None
+        self._running: _GatewayThread | None = None
         self.url = ""
 
     def __enter__(self) -> Self:
@@ -147,7 +147,7 @@ class NodeGateway:
             return
         if isinstance(body, dict) and not self._node.metrics.update(body):
             self._converter.log_skipped("new metrics for later clients", "there are too many; None deletes one")
-        if len(self._waiting) >= _MAX_WAITING:
+        if len(self._waiting) >= _MAX_QUEUED_MESSAGES:
             self._has_dropped = True
             self._converter.log_skipped("some messages", "they are published faster than they can be sent")
         elif running is not None and body is not None:
@@ -171,7 +171,7 @@ class NodeGateway:
                 if started.cancelled():
                     return
                 self.url = gateway.ports[""].url
-                self._running = _Running(threading.current_thread(), asyncio.get_running_loop(), stop)
+                self._running = _GatewayThread(threading.current_thread(), asyncio.get_running_loop(), stop)
                 started.set_result(None)
                 await stop.wait()
                 await gateway.drain(1.0)

@@ -28,7 +28,7 @@ from helios_gateway.http.page import add_page_routes
 from helios_gateway.http.recording_queue import RecordingQueue
 from helios_gateway.http.rest import LoginRoutes, add_admin_routes, add_recording_route
 from helios_gateway.metrics.counters import Gauges, Metrics, RejectionReason
-from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.envelopes import EnvelopeEncoder
 from helios_gateway.websocket.hub import Hub
 from helios_gateway.websocket.route import SocketRoute
 from helios_protocol.endpoints import LOGIN_PATHS
@@ -90,8 +90,8 @@ def _counting(access: AccessPolicy, client_limits: ClientLimits) -> Middleware:
         response = await handler(request)
         # Wrong passwords are counted in the login metrics instead.
         if response.status in _COUNTED_ERRORS and not (response.status == 401 and request.path.endswith(LOGIN_PATHS)):
-            reason, why = _COUNTED_ERRORS[response.status]
-            client_limits.rejections.count_rejection(reason, access.address(request), why)
+            reason, message = _COUNTED_ERRORS[response.status]
+            client_limits.rejections.count_rejection(reason, access.address(request), message)
         return response
 
     return count
@@ -228,8 +228,8 @@ class Gateway:
             name: Hub(
                 cluster,
                 self._auth,
-                Envelopes(
-                    secrets.token_hex(8), now_ns, is_simulated=cluster.is_simulated, infers=cluster.extras.infers
+                EnvelopeEncoder(
+                    secrets.token_hex(8), now_ns, is_simulated=cluster.is_simulated, infers=cluster.extensions.infers
                 ),
                 options.limits,
                 self.metrics,

@@ -191,7 +191,7 @@ SUBSCRIPTIONS: Final = {
 }
 PERIODIC_TYPES: Final = frozenset(name for name, message in MESSAGE_TYPES.items() if message.is_periodic)
 PUBLISHABLE_TYPES: Final = tuple(name for name, message in MESSAGE_TYPES.items() if message.is_publishable)
-PUSHED: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
+CHANGE_BODIES: Final[frozenset[type]] = frozenset(message.body for message in _MESSAGES if message.is_change)
 """Body classes that report a change."""
 
 

@@ -9,11 +9,11 @@ _MAX_DIGITS: Final = 20
 
 
 @lru_cache(maxsize=1_024)
-def name_order(name: str) -> tuple[str, str]:
+def natural_sort_key(name: str) -> tuple[str, str]:
     """Return a natural sort key, so that `node10` comes after `node9`."""
     return re.sub(r"[0-9]+", lambda number: number[0].zfill(_MAX_DIGITS), name), name
 
 
 def sorted_names(names: Iterable[str]) -> list[str]:
     """Return the names in natural order, so that `node10` comes after `node9`."""
-    return sorted(names, key=name_order)
+    return sorted(names, key=natural_sort_key)

@@ -84,7 +84,7 @@ def sqlite_uri(path: Path) -> str:
     return re.sub("^file://(?!/)", "file:////", path.as_uri())
 
 
-def system_reason(error: OSError) -> str:
+def os_error_message(error: OSError) -> str:
     """Return the OS error message without the address that asyncio adds, or "" if there is none."""
     if isinstance(error, ConnectionRefusedError) and error.errno:
         return "Connection refused"

@@ -52,7 +52,7 @@ def is_root() -> bool:
     return user_id() == 0
 
 
-def use_own_folders(program: str) -> None:
+def ignore_untrusted_folders(program: str) -> None:
     """When running as root, ignore home, XDG and temporary directories that other users can modify.
 
     Prints a warning to stderr. Modifies `os.environ`, so the change also applies to Qt, the keyring and the alert
@@ -65,13 +65,15 @@ def use_own_folders(program: str) -> None:
         return
 
     environment = os.environ
-    ignored = [name for name in _FOLDERS if environment.get(name) and not _is_own_folder(Path(environment[name]))]
-    ignored += [name for name in ("TMPDIR", "TEMP", "TMP") if environment.get(name) and _shared_part(environment[name])]
+    ignored = [name for name in _FOLDERS if environment.get(name) and not _is_trusted_folder(Path(environment[name]))]
+    ignored += [
+        name for name in ("TMPDIR", "TEMP", "TMP") if environment.get(name) and _untrusted_part(environment[name])
+    ]
     for name in ignored:
         del environment[name]
 
     home = Path.home()
-    if not all(_is_own_folder(home / default) for name, default in _FOLDERS.items() if not environment.get(name)):
+    if not all(_is_trusted_folder(home / default) for name, default in _FOLDERS.items() if not environment.get(name)):
         ignored.insert(0, "HOME")
         environment["HOME"] = str(Path("~root").expanduser())
         # The GUI still has to reach the user's display, as after `ssh -X`.
@@ -84,7 +86,7 @@ def use_own_folders(program: str) -> None:
 
 def is_trusted(path: Path) -> bool:
     """Return whether a path is trusted. False only if running as root and another user can modify any component."""
-    return not is_root() or _shared_part(path) is None
+    return not is_root() or _untrusted_part(path) is None
 
 
 def check_trusted(path: Path) -> None:
@@ -92,7 +94,7 @@ def check_trusted(path: Path) -> None:
 
     Call this before reading a file that controls the application's behaviour.
     """
-    if is_root() and (part := _shared_part(path)) is not None:
+    if is_root() and (part := _untrusted_part(path)) is not None:
         raise UntrustedError(f"another user can change {part}")
 
 
@@ -118,7 +120,7 @@ def resolve_output(path: Path) -> Path:
     for resolved, status in _walk(path):
         if status is None or not stat.S_ISLNK(status.st_mode):
             continue
-        if status.st_uid != 0 or _is_shared(resolved.parent.stat()):
+        if status.st_uid != 0 or _is_writable_by_others(resolved.parent.stat()):
             raise UntrustedError(f"{resolved} is a link of another user")
     return resolved
 
@@ -174,23 +176,23 @@ def check_opened(connection: sqlite3.Connection, resolved: Path) -> None:
             raise UntrustedError(f"{resolved} is a link of another user")
 
 
-def _is_own_folder(folder: Path) -> bool:
-    return _shared_part(folder / "helios-desktop") is None
+def _is_trusted_folder(folder: Path) -> bool:
+    return _untrusted_part(folder / "helios-desktop") is None
 
 
-def _shared_part(path: Path | str) -> Path | None:
+def _untrusted_part(path: Path | str) -> Path | None:
     """Return the first component of `path` that another user can modify or create, or None."""
     for part, status in _walk(Path(path)):
         if status is None:
             # The sticky bit only protects existing entries.
             if os.path.isdir(part.parent) and part.parent.stat().st_mode & stat.S_ISVTX:  # noqa: PTH112 - never raises
                 return part.parent
-        elif _is_shared(status):
+        elif _is_writable_by_others(status):
             return part
     return None
 
 
-def _is_shared(status: os.stat_result) -> bool:
+def _is_writable_by_others(status: os.stat_result) -> bool:
     mode = status.st_mode
     if status.st_uid != 0:
         return True

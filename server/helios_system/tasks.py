@@ -1,6 +1,6 @@
 """Supervision helpers that keep asyncio background tasks from failing silently. Shared by the app and the gateway.
 
-- `asyncio.TaskGroup`, `in_background` and `run_until_first_end`: the failure propagates to the owner.
+- `asyncio.TaskGroup`, `in_background` and `run_until_first_completed`: the failure propagates to the owner.
 - `keep_running`: the failure is logged, and the task is restarted.
 - `Tasks`: the failure is reported, and the other tasks continue.
 """
@@ -169,7 +169,7 @@ async def in_background(coroutine: Coroutine[Any, Any, Any], name: str) -> Async
         await tasks.close()
 
 
-async def run_until_first_end(*coroutines: Coroutine[Any, Any, Any]) -> None:
+async def run_until_first_completed(*coroutines: Coroutine[Any, Any, Any]) -> None:
     """Run coroutines concurrently until one finishes, then cancel the rest. The first failure is propagated."""
     errors: list[BaseException] = []
     tasks = Tasks(errors.append)

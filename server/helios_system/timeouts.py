@@ -6,11 +6,11 @@ from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 _STEP_S: Final = 0.25
-_LATE_S: Final = 0.1
+_LAG_THRESHOLD_S: Final = 0.1
 """Lag above which the loop counts as overloaded. A request on a new connection needs about 20 iterations in 3 s."""
-_LATE_SHARE: Final = 0.1
+_LAG_WEIGHT: Final = 0.1
 """Fraction of lagged time that counts towards the timeout, so an overloaded process still detects dead connections."""
-_MAX_LATE_STEP_S: Final = 1.0
+_MAX_LAG_STEP_S: Final = 1.0
 
 
 async def wait_at_most(timeout_s: float | None, waiting: Awaitable[object]) -> None:
@@ -21,7 +21,7 @@ async def wait_at_most(timeout_s: float | None, waiting: Awaitable[object]) -> N
 
 
 @asynccontextmanager
-async def patient_timeout(timeout_s: float) -> AsyncIterator[None]:
+async def lag_tolerant_timeout(timeout_s: float) -> AsyncIterator[None]:
     """Time out like `asyncio.timeout`, but count at most a tenth of the time that the event loop is overloaded.
 
     Under load, the response may already be waiting in the socket. Timing out would force a reconnect and add to the
@@ -39,7 +39,7 @@ async def patient_timeout(timeout_s: float) -> AsyncIterator[None]:
     def count(left_s: float, since_s: float) -> None:
         nonlocal timer
         passed_s = loop.time() - since_s
-        left_s -= passed_s if passed_s < _STEP_S + _LATE_S else min(_LATE_SHARE * passed_s, _MAX_LATE_STEP_S)
+        left_s -= passed_s if passed_s < _STEP_S + _LAG_THRESHOLD_S else min(_LAG_WEIGHT * passed_s, _MAX_LAG_STEP_S)
         if left_s > 0:
             timer = wait(left_s)
         else:

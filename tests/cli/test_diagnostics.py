@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.cli import diagnostics
-from helios_desktop.cli.diagnostics import DiagnosticResult, DiagnosticStep, examine
+from helios_desktop.cli.diagnostics import DiagnosticResult, DiagnosticStep, run_diagnostics
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.check_results import Outcome
@@ -14,7 +14,9 @@ from tests.support.programs import needs_qt
 
 
 def result_of(step: DiagnosticStep, folder: Path) -> DiagnosticResult:
-    return next(result for result in examine(SettingsFile(folder), SavedClusters(folder)) if result.step is step)
+    return next(
+        result for result in run_diagnostics(SettingsFile(folder), SavedClusters(folder)) if result.step is step
+    )
 
 
 def test_missing_qt_has_a_next_step(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,7 +8,7 @@ from typing import TextIO
 
 import pytest
 
-from helios_desktop.cli.prompt import prompt_at
+from helios_desktop.cli.prompt import terminal_prompt
 from helios_desktop.core.sources.net.endpoint import Question
 
 termios = pytest.importorskip("termios", reason="Windows has no pseudo-terminals")
@@ -24,7 +24,7 @@ class Terminal:
         self.stream = stream
         self.screen = ""
         self._changed = asyncio.Event()
-        prompt = prompt_at(stream, stream)
+        prompt = terminal_prompt(stream, stream)
         assert prompt is not None
         self._prompt = prompt
 
@@ -60,13 +60,13 @@ async def terminal() -> AsyncIterator[Terminal]:
 
 async def test_no_prompt_without_terminal(terminal: Terminal) -> None:
     for other in (None, io.StringIO()):
-        assert prompt_at(other, terminal.stream) is None
-        assert prompt_at(terminal.stream, other) is None
+        assert terminal_prompt(other, terminal.stream) is None
+        assert terminal_prompt(terminal.stream, other) is None
 
 
 async def test_no_prompt_in_a_background_job(terminal: Terminal, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "tcgetpgrp", lambda _descriptor: os.getpgrp() + 1)
-    assert prompt_at(terminal.stream, terminal.stream) is None
+    assert terminal_prompt(terminal.stream, terminal.stream) is None
     assert await terminal.ask(PASSWORD) is None
 
 

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.history.series_store import decode_samples
 from helios_desktop.core.journal.chunk import inflate
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.migrations.incidents import upgrade_fact
+from helios_desktop.core.migrations.incidents import upgrade_body
 from helios_desktop.core.migrations.samples import upgrade_samples
 from helios_desktop.core.migrations.state import upgrade_state
 from helios_desktop.core.model.compression import decompress
@@ -63,5 +63,5 @@ def test_incident_upgrade_is_idempotent(reader: JournalReader) -> None:
 
     for (details,) in rows:
         fact = msgspec.json.decode(details, type=dict[str, msgspec.Raw])["fact"]
-        upgraded = upgrade_fact(msgspec.json.decode(fact, type=SerializedBody))
-        assert upgrade_fact(upgraded) == upgraded
+        upgraded = upgrade_body(msgspec.json.decode(fact, type=SerializedBody))
+        assert upgrade_body(upgraded) == upgraded

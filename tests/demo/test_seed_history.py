@@ -17,7 +17,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.timeline.incident_description import describe_incident
 from helios_desktop.demo.demo_cluster import DemoOptions, demo_cluster
-from helios_desktop.demo.seed_history import CRASH_S, PAST_S, DemoHistory
+from helios_desktop.demo.seed_history import CRASH_S, SEED_HISTORY_S, DemoHistory
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
@@ -48,7 +48,7 @@ async def test_history_has_one_leader_crash_and_continues_live(tmp_path: Path) -
             await asyncio.wait_for(is_live.wait(), 60)
     (monitor,) = monitors
     state = monitor.state
-    assert config.past is not None
+    assert config.seed_history is not None
     assert state.health.headline == "Healthy"
     assert state.gaps == ()
     assert state.open_incidents == ()
@@ -56,7 +56,7 @@ async def test_history_has_one_leader_crash_and_continues_live(tmp_path: Path) -
     assert [0 < values.min() < 0.1 for values in durations_s] == [True] * 3
     first, second = state.leaderships
     assert first.leader != second.leader
-    assert 0 < second.since_ns - (config.past.since_ns + CRASH_S * NS) < 10 * NS
+    assert 0 < second.since_ns - (config.seed_history.since_ns + CRASH_S * NS) < 10 * NS
     assert [(outage.longest_ns or 0) < 5 * NS for outage in state.outages] == [True]
     incidents = [event.body for event in monitor.log.events(monitor.log.first) if isinstance(event.body, Incident)]
     assert {incident.nodes for incident in incidents} == {(first.leader,)}
@@ -68,7 +68,7 @@ async def test_history_has_one_leader_crash_and_continues_live(tmp_path: Path) -
     assert min(event.observation.received_ns for event in live) > started_ns
     assert {event.type for event in live} <= {"status", "latency", "uptime", "pong", "custom_metrics", "snapshot"}
     with JournalReader(journals[0]) as reader:
-        assert [run.started_ns for run in reader.runs()] == [config.past.since_ns]
+        assert [run.started_ns for run in reader.runs()] == [config.seed_history.since_ns]
 
 
 def test_history_catches_up_on_slow_machine() -> None:
@@ -78,10 +78,10 @@ def test_history_catches_up_on_slow_machine() -> None:
         Simulation(seed=1, nodes=1, is_stable=True),
         now_ns=lambda: next(clock),
         speed=1,
-        on_present=lambda: catch_up_times.append(next(clock)),
+        on_live=lambda: catch_up_times.append(next(clock)),
     )
     ticks_ns = [observation.received_ns for observation in history.observations if observation.kind is Kind.TICK]
-    assert ticks_ns[-1] - ticks_ns[0] > (PAST_S + 20) * NS
+    assert ticks_ns[-1] - ticks_ns[0] > (SEED_HISTORY_S + 20) * NS
     assert 0 <= catch_up_times[0] - ticks_ns[-1] < NS
 
 
@@ -89,8 +89,8 @@ def test_history_catches_up_on_slow_machine() -> None:
 async def test_slow_first_frames_leave_no_gap() -> None:
     now_ns = 1_800_000_000 * NS
     simulation = Simulation(seed=1, nodes=3, is_stable=True)
-    history = DemoHistory(simulation, now_ns=lambda: now_ns, speed=1, on_present=lambda: None)
-    monitor = Monitor(ClusterConfig("Demo", (), Credentials(), past=history), now_ns=lambda: now_ns)
+    history = DemoHistory(simulation, now_ns=lambda: now_ns, speed=1, on_live=lambda: None)
+    monitor = Monitor(ClusterConfig("Demo", (), Credentials(), seed_history=history), now_ns=lambda: now_ns)
     live_kinds: list[Kind] = []
     monitor.listen(lambda observation, _events: live_kinds.append(observation.kind))
     await monitor.apply_seed_history()

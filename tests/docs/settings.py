@@ -36,7 +36,11 @@ def _row(setting: Setting) -> str:
     default = "" if setting.default in ({}, None) else f"`{setting.as_lines()[-1].partition(' = ')[2]}`"
     if setting.is_computed:
         default = "depends on the system"
-    values = f" {setting.wanted[0].upper()}{setting.wanted[1:]}." if setting.wanted.startswith("one of") else ""
+    values = (
+        f" {setting.valid_values[0].upper()}{setting.valid_values[1:]}."
+        if setting.valid_values.startswith("one of")
+        else ""
+    )
     example = f" Example: `{setting.example}`" if setting.default == {} else ""
     description = f"{setting.title}. {setting.about}".strip()
     return f"| `{name}`{'↻' * setting.is_reloadable} | {default} | {description}{values}{example} |"

@@ -194,7 +194,7 @@ class _Week(RuleBasedStateMachine):
 
     @rule()
     @step
-    async def sign_in(self) -> None:
+    async def log_in(self) -> None:
         token = f"token-{next(self.numbers)}"
         for server in self.servers:
             server.tokens.append(token)

@@ -39,10 +39,10 @@ print(sorted({"aiohttp"} & set(sys.modules)))
 
 QT = """
 import builtins
-from helios_desktop.cli.commands.window import _why_no_window
+from helios_desktop.cli.commands.window import _gui_startup_problem
 
 plain = builtins.__import__
-assert _why_no_window() == ""
+assert _gui_startup_problem() == ""
 print(builtins.__import__ is plain)
 """
 

@@ -312,7 +312,7 @@ async def test_each_labelled_series_has_its_last_value_after_a_burst(
     async with client(gateway.url) as ws:
         await received(ws, "status")
         with monkeypatch.context() as burst:
-            burst.setattr("helios_gateway.api._MAX_WAITING", 0)
+            burst.setattr("helios_gateway.api._MAX_QUEUED_MESSAGES", 0)
             for metric in series:
                 gateway.publish("custom_metrics", {"length": metric})
         gateway.publish("error", {"error": "the last message of the burst"})

@@ -4,9 +4,9 @@ from pathlib import Path
 
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.live_settings import FileWatch
+from helios_desktop.qt.live_settings import FileWatcher
 
 
 def test_an_inaccessible_folder_is_no_error(qapp: QApplication, tmp_path: Path) -> None:
     """A name that is too long fails as a denied permission does, even for root."""
-    FileWatch([tmp_path / ("a" * 300) / "settings.toml"], qapp).deleteLater()
+    FileWatcher([tmp_path / ("a" * 300) / "settings.toml"], qapp).deleteLater()

@@ -1,4 +1,4 @@
-"""Every transition from every kind of `Shown`, without a window."""
+"""Every transition from every kind of `TopLevelView`, without a window."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -13,14 +13,14 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt import pages
 from helios_desktop.qt.navigation_state import NavigationState
 from helios_desktop.qt.navigator import Navigator
-from helios_desktop.qt.pages import File, Live, OnAllClusters, OnStartPage, Shown
+from helios_desktop.qt.pages import LiveView, OnAllClusters, OnStartPage, RecordingView, TopLevelView
 from tests.support.fakes import FakeCluster
 
 
-def live_cluster(name: str) -> Live:
+def live_cluster(name: str) -> LiveView:
     cluster = OpenCluster(FakeCluster(name=name).monitor.config)
     cluster.monitor = Mock(name=name, recording_path=Path(f"{name}.journal"))
-    return Live(cluster, cluster.monitor)
+    return LiveView(cluster, cluster.monitor)
 
 
 def replay(path: str) -> Replay:
@@ -29,10 +29,10 @@ def replay(path: str) -> Replay:
 
 A, B = live_cluster("a"), live_cluster("b")
 JOURNAL, RECORDING, PATH = replay("a.journal"), replay("x.helios"), Path("x.helios")
-FILE = File(A, RECORDING, PATH)
+FILE = RecordingView(A, RECORDING, PATH)
 
 # "x/y" is x in front of y.
-VALUES: dict[str, Shown] = {
+VALUES: dict[str, TopLevelView] = {
     "start": OnStartPage(),
     "a": A,
     "b": B,
@@ -80,7 +80,7 @@ def test_transition(before: str, transition: str, after: str) -> None:
 
 
 def test_table_has_every_kind_of_value_and_every_transition() -> None:
-    assert {type(VALUES[row[0]]) for row in ROWS} == set(get_args(Shown))
+    assert {type(VALUES[row[0]]) for row in ROWS} == set(get_args(TopLevelView))
     assert HEAD[1:] == list(TRANSITIONS)
 
 

@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import Kind
 from helios_desktop.qt.status.card_text import cards_of
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.wording.connection_text import shown_level
+from helios_desktop.qt.wording.connection_text import display_level
 from helios_protocol.timestamps import NS
 from tests.qt.scenes import check_text
 from tests.qt.settling import settle
@@ -39,7 +39,7 @@ async def read_window(window: MainWindow) -> list[str]:
     view = window.view
     panels = window.panels
     await settle(window)
-    lines = [f"{shown_level(view.state, view.health).value}: {' | '.join(filter(None, panels.header.headline))}"]
+    lines = [f"{display_level(view.state, view.health).value}: {' | '.join(filter(None, panels.header.headline))}"]
     lines += (f"card: {card.text}" for card in cards_of(view.state, view.health, view.now_ns, view.times))
     for row in reversed([line.row for line in panels.timeline.model.lines]):
         lines.append(f"{row.kind}: {time_text(row.at_ns, view.times)} {row.text} | {row.duration}".rstrip(" |"))

@@ -71,7 +71,7 @@ def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
         started_ns = observations[0].received_ns
         projection = blank_projection(started_ns, max(started_ns // 1000, writer.last_event + 1))
         writer.begin_run(started_ns, projection.log.end, "1.2.3", FOLD_VERSION)
-        writer.describe(ABOUT)
+        writer.update_metadata(ABOUT)
         for observation in observations:
             entry = projection.apply(observation)
             writer.write([entry])

@@ -28,7 +28,7 @@ def record(path: Path, *runs: Sequence[Observation], about: dict[str, str] | Non
     """Write each sequence of observations as a run, like the recorder."""
     connection = create_recording(path)
     writer = Writer(connection)
-    writer.describe(ABOUT if about is None else about)
+    writer.update_metadata(ABOUT if about is None else about)
     for run in runs:
         first = max(run[0].received_ns // 1_000, writer.last_event + 1)
         writer.begin_run(run[0].received_ns, first, "0.1.0", FOLD_VERSION)
@@ -49,7 +49,7 @@ def record_with_a_hole(
     """Write a run with a gap in place of `lost`, and a checkpoint after the first observation following the gap."""
     connection = create_recording(path)
     writer = Writer(connection)
-    writer.describe(ABOUT)
+    writer.update_metadata(ABOUT)
     first = before[0].received_ns // 1_000
     writer.begin_run(before[0].received_ns, first, "0.1.0", FOLD_VERSION)
     projection = blank_projection(before[0].received_ns, first)

@@ -64,7 +64,7 @@ def test_sqlite_uri_of_a_network_drive_has_no_host() -> None:
 def test_refused_connection_has_the_same_text_on_all_systems() -> None:
     error = ConnectionRefusedError(errno.EINVAL, "The remote computer refused the network connection", None, 1225)
     for refusal in (error, ConnectionRefusedError(errno.ECONNREFUSED, "Connect call failed ('::1', 1)")):
-        assert compat.system_reason(refusal) == "Connection refused"
+        assert compat.os_error_message(refusal) == "Connection refused"
 
 
 def test_clock_has_steps_below_a_millisecond() -> None:

@@ -23,7 +23,7 @@ from helios_desktop.service.config.validation import check_exposure
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError
 from helios_gateway.accounts.accounts import AccountRole
 from helios_system import root_safety
-from helios_system.root_safety import UntrustedError, check_opened, is_trusted, resolve_output, use_own_folders
+from helios_system.root_safety import UntrustedError, check_opened, ignore_untrusted_folders, is_trusted, resolve_output
 from tests.support.systems import posix_files
 
 USER: Final = 65534
@@ -75,7 +75,7 @@ def test_folder_of_another_user_is_ignored(
     home: Path, environment: dict[str, str], name: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     environment[name] = str(home)
-    use_own_folders("program")
+    ignore_untrusted_folders("program")
     assert environment.get(name) != str(home)
     assert capsys.readouterr().err.endswith(f"are ignored: {name}.\n")
 
@@ -84,11 +84,11 @@ def test_folder_of_another_user_is_ignored(
 def test_home_is_used_unless_it_has_foreign_folder(tmp_path: Path, environment: dict[str, str]) -> None:
     environment["TMPDIR"] = "/tmp"  # noqa: S108 - everyone can write there, but it is sticky
     before = dict(environment)
-    use_own_folders("program")
+    ignore_untrusted_folders("program")
     assert environment == before
     (tmp_path / ".local").mkdir()
     given_away(tmp_path / ".local")
-    use_own_folders("program")
+    ignore_untrusted_folders("program")
     assert environment["HOME"] != str(tmp_path)
 
 
@@ -180,7 +180,7 @@ def test_accounts_cannot_chmod_through_link(home: Path, victim: Path) -> None:
         accounts.add("ada", "hash", AccountRole("admin"))
         plant(home / "other-shm", victim)
         accounts.path = home / "other"
-        accounts._keep_private()
+        accounts._restrict_permissions()
     assert stat.S_IMODE(victim.stat().st_mode) == 0o644
 
 

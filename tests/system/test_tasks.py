@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from helios_system import tasks
-from helios_system.tasks import Tasks, in_background, keep_running, run_until_first_end
+from helios_system.tasks import Tasks, in_background, keep_running, run_until_first_completed
 
 
 async def fail() -> None:
@@ -39,7 +39,7 @@ async def test_background_task_ends_with_its_block() -> None:
 async def test_first_failure_is_raised_and_ends_the_other_tasks() -> None:
     before = asyncio.all_tasks()
     with pytest.raises(ValueError, match="a bug"):
-        await run_until_first_end(forever(), fail())
+        await run_until_first_completed(forever(), fail())
     assert asyncio.all_tasks() == before
 
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 
-from helios_system.timeouts import patient_timeout
+from helios_system.timeouts import lag_tolerant_timeout
 
 
 class _SetLoop(asyncio.SelectorEventLoop):
@@ -21,7 +21,7 @@ def test_loop_lag_extends_timeout(turn_s: float, expected_s: float) -> None:
 
     async def wait() -> None:
         with suppress(TimeoutError):
-            async with patient_timeout(3):
+            async with lag_tolerant_timeout(3):
                 while loop.now_s < 100:
                     loop.now_s += turn_s
                     await asyncio.sleep(0)

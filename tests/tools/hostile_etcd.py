@@ -26,7 +26,7 @@ from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.rate_limit import MAX_FOUND_SESSIONS
+from helios_desktop.core.monitor.rate_limit import MAX_DISCOVERED_SESSIONS
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.plugins import register_plugins
@@ -84,7 +84,7 @@ def _peak_mib() -> float:
 async def _watch(attack: str, members: int, seconds: float, folder: Path) -> bool:
     """Print a line about the attack. Return whether it did no harm."""
     errors = _Errors()
-    sessions = min(members, 1 + MAX_FOUND_SESSIONS)
+    sessions = min(members, 1 + MAX_DISCOVERED_SESSIONS)
     logging.getLogger().addHandler(errors)
     pipe = asyncio.subprocess.PIPE
     server = await asyncio.create_subprocess_exec(

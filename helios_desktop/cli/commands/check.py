@@ -14,7 +14,7 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.check_format import step_lines, step_record
 from helios_desktop.cli.exit_codes import CommandResult, ExitCode
 from helios_desktop.cli.live_cluster import exit_code_for
-from helios_desktop.cli.output import Output, json_text, print_ending
+from helios_desktop.cli.output import Output, json_text, print_exit_message
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import ResolvedSource, cluster_argument, open_cluster_config
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -102,7 +102,7 @@ async def check_all(
     output.flush()
     if not stopped:
         return checking.result()
-    print_ending(err, stopped[0])
+    print_exit_message(err, stopped[0])
     return stopped[0].code
 
 

@@ -8,7 +8,7 @@ import click
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli.check_format import step_lines, step_record
-from helios_desktop.cli.diagnostics import DiagnosticStep, examine
+from helios_desktop.cli.diagnostics import DiagnosticStep, run_diagnostics
 from helios_desktop.cli.diagnostics import step_name as diagnostic_name
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import alert_settings
@@ -40,7 +40,7 @@ def command(*, as_json: bool, sends_test_alert: bool) -> int | Coroutine[Any, An
 def doctor(settings: SettingsFile, saved_clusters: SavedClusters, *, as_json: bool, out: TextIO) -> int:
     """Run the diagnostics, print one line per step, and return the exit code (1 if any step failed)."""
     code = ExitCode.SUCCESS
-    for result in examine(settings, saved_clusters):
+    for result in run_diagnostics(settings, saved_clusters):
         if result.outcome is Outcome.FAILED:
             code = ExitCode.FAILURE
         name = diagnostic_name(result.step).ljust(_DIAGNOSTIC_NAME_WIDTH)

@@ -17,7 +17,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_format import warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, ExitCode, StopReason
-from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
+from helios_desktop.cli.file_arguments import prepare_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import LiveCluster, open_cluster
 from helios_desktop.cli.live_recording import record_live
 from helios_desktop.cli.output import print_message, run_job, write_all
@@ -29,7 +29,7 @@ from helios_desktop.core.export.exporter import ExportRequest, ExportResult, wri
 from helios_desktop.core.export.formats import FORMATS, Format, format_of
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
+from helios_desktop.core.model.event_types import PERIODIC_OMITTED_NOTICE
 from helios_desktop.core.model.text_utils import names_text, plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.system.threads import Progress
@@ -78,7 +78,7 @@ class ExportOptions:
     reanalyzes: bool = False
 
 
-_PRINTED_AT_ONCE: Final = 1_000_000  # characters
+_PRINT_CHUNK_SIZE: Final = 1_000_000  # characters
 _FORMAT_NAMES: Final = FORMATS | {"jsonl": Format.EVENTS}
 _SOURCE_HELP: Final = (
     "SOURCE is a recording, or the name or address of a cluster with recorded history. "
@@ -190,7 +190,7 @@ async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIt
         check_new_file(options.path, overwrites=True)
         if options.path.resolve() == source.recording.resolve():
             raise CommandError(ExitCode.FAILURE, f"{source.recording} is the recording. Choose another name for --out.")
-    async with judged_recording(source.recording, reanalyzes=options.reanalyzes) as path:
+    async with prepare_recording(source.recording, reanalyzes=options.reanalyzes) as path:
         yield path
 
 
@@ -215,7 +215,7 @@ async def export(
     if exported.warning:
         print_message(err, exported.warning)
     if is_default and not options.has_periodic:
-        print_message(err, f"{PERIODIC_LEFT_OUT} To include them, add --periodic.")
+        print_message(err, f"{PERIODIC_OMITTED_NOTICE} To include them, add --periodic.")
     noun = "row" if file_format.has_rows else "record"
     if target == options.path:
         print_message(err, f"{plural(exported.count, noun)} in {options.path}")
@@ -237,7 +237,7 @@ def output_file(path: Path) -> Iterator[Path]:
         yield (target := Path(folder, "output"))
         # Strip the BOM, which only spreadsheets need and which confuses other tools.
         with target.open(encoding="utf-8-sig") as file:
-            while lines := file.readlines(_PRINTED_AT_ONCE):
+            while lines := file.readlines(_PRINT_CHUNK_SIZE):
                 write_all(sys.stdout, (line.removesuffix("\n") for line in lines))
 
 

@@ -145,7 +145,7 @@ def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
 
     def find(instant: Instant, before_ns: int) -> int:
         last_ns = now_ns if isinstance(instant, BeforeEnd) else before_ns
-        return time_options.resolve_aloud(instant, last_ns - DAY_NS + 1, last_ns, options.zone)
+        return time_options.resolve_and_report(instant, last_ns - DAY_NS + 1, last_ns, options.zone)
 
     since = options.bounds.since
     until = options.bounds.until

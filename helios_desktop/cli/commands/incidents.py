@@ -14,7 +14,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_format import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
+from helios_desktop.cli.file_arguments import prepare_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
 from helios_desktop.cli.recordings import resolve_range
@@ -23,7 +23,7 @@ from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row
 from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.export.progress import Job
-from helios_desktop.core.export.report_checks import RangeChecks, checked_curves, what_was_checked
+from helios_desktop.core.export.report_checks import RangeChecks, checked_curves, summarize_checks
 from helios_desktop.core.export.report_loader import read_range
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
@@ -76,7 +76,7 @@ async def command(
     err = sys.stderr
     colour = has_colours()
     if source.recording is not None:
-        async with judged_recording(source.recording, reanalyzes=reanalyzes) as path:
+        async with prepare_recording(source.recording, reanalyzes=reanalyzes) as path:
             return await incidents_of_recording(path, options, out=out, err=err, colour=colour)
     async with open_cluster(source) as cluster:
         return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
@@ -92,10 +92,10 @@ async def print_incidents(
 
     def is_new(event: Event, incident: Incident) -> bool:
         """Return whether to print this update. Skip duplicates and changes that the resolution message will cover."""
-        said = incident.sentence, incident.severity
-        if event.type == "incident_changed" and (incident.back_ns or printed.get(incident.subject) == said):
+        content = incident.sentence, incident.severity
+        if event.type == "incident_changed" and (incident.back_ns or printed.get(incident.subject) == content):
             return False
-        printed[incident.subject] = said
+        printed[incident.subject] = content
         return True
 
     def make_listener(output: Output) -> Listener:
@@ -129,7 +129,7 @@ async def incidents_of_recording(
         with read_range(path, within.since_ns, within.until_ns, job) as recorded:
             curves = checked_curves(recorded.span, recorded.summary.end.source)
             recorded.fill(curves, job)
-            return [], what_was_checked(recorded.summary, curves)
+            return [], summarize_checks(recorded.summary, curves)
 
     rows, checked = await run_job(read, "reading", err=err)
     if not rows:
@@ -137,12 +137,12 @@ async def incidents_of_recording(
         for message in messages:
             print_message(err, escaped(message))
 
-    lines = _past_lines(rows, out, as_json=options.as_json, colour=colour)
+    lines = _history_lines(rows, out, as_json=options.as_json, colour=colour)
     write_all(line_stream(out, as_json=options.as_json, colour=colour), lines)
     return ExitCode.SUCCESS
 
 
-def _past_lines(rows: Iterable[IncidentRow], out: TextIO, *, as_json: bool, colour: bool) -> Iterator[str]:
+def _history_lines(rows: Iterable[IncidentRow], out: TextIO, *, as_json: bool, colour: bool) -> Iterator[str]:
     format_row = _formatter(out, as_json=as_json, colour=colour)
     for row in rows:
         first, *later = [row] if as_json else episode_rows(row)

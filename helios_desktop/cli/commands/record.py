@@ -20,7 +20,7 @@ from helios_desktop.cli.recordings import check_new_file, print_saved
 from helios_desktop.cli.source_options import ResolvedSource, cluster_argument
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, reason_of
-from helios_desktop.core.journal.files import recovery_advice, unreadable
+from helios_desktop.core.journal.files import recovery_advice, unreadable_error
 from helios_desktop.core.journal.manifest import (
     BETWEEN_RUNS,
     DELETED,
@@ -71,7 +71,7 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
 
     try:
         hint = "Choose another file name or folder."
-        recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err, is_patient=True)
+        recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err, retries_new_addresses=True)
         if old is not None and recorded.result.error is not None:
             remove(path)  # do not replace the previous recording with a log of failed connection attempts
             raise recorded.result.error
@@ -105,12 +105,12 @@ def _finish_file(path: Path, recorded: RecordingResult, err: TextIO) -> Manifest
         with JournalReader(path) as reader:
             manifest = compute_manifest(reader)
     except FAILURES as error:
-        sentences = (str(unreadable(path, error)), *_missing_data(path, recorded, ()))
+        sentences = (str(unreadable_error(path, error)), *_missing_data(path, recorded, ()))
         raise CommandError(ExitCode.FAILURE, " ".join(sentences)) from None
     try:
         with closing(open_journal(path)) as connection:
             writer = Writer(connection)
-            writer.describe({MANIFEST: encode_manifest(manifest)})
+            writer.update_metadata({MANIFEST: encode_manifest(manifest)})
             writer.make_single_file()
     except FAILURES as error:
         message = f"{path} still needs the files next to it ({reason_of(error)}): keep them, and open it again later."

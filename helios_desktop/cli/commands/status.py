@@ -10,8 +10,8 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.cluster_status import ClusterStatus
 from helios_desktop.cli.exit_codes import CommandResult, ExitCode, StopReason
-from helios_desktop.cli.live_cluster import Watch, open_cluster
-from helios_desktop.cli.output import json_text, print_ending, print_message, write_all
+from helios_desktop.cli.live_cluster import MonitorRunner, open_cluster
+from helios_desktop.cli.output import json_text, print_exit_message, print_message, write_all
 from helios_desktop.cli.source_options import ResolvedSource, cluster_argument
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import amount_text
@@ -64,7 +64,7 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
         out: The stream for the result.
         err: The stream for messages.
     """
-    watch = Watch(monitor, partial(print_message, err), is_patient=wait_s is not None)
+    runner = MonitorRunner(monitor, partial(print_message, err), retries_new_addresses=wait_s is not None)
     status = ClusterStatus(monitor.state)
     checkpoint_ns = 0
 
@@ -75,7 +75,7 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
 
     def update(observation: Observation, _events: tuple[Event, ...]) -> None:
         nonlocal status
-        if watch.is_stopping:
+        if runner.is_stopping:
             return  # closing the connections makes the health unknown
         status = ClusterStatus(monitor.state, checkpoint_ns)
         if observation.kind is not Kind.TICK:
@@ -83,12 +83,12 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
 
         is_done = status.is_conclusive if wait_s is None else not status.blockers()
         if is_done:
-            watch.stop(CommandResult(StopReason.FINISHED))
+            runner.stop(CommandResult(StopReason.FINISHED))
 
     monitor.listen_to_jumps(on_checkpoint)
-    result = await watch.run(wait_s or TIMEOUT_S, update)
+    result = await runner.run(wait_s or TIMEOUT_S, update)
     if result.reason is not StopReason.FINISHED:
-        print_ending(err, result)
+        print_exit_message(err, result)
         return result.code
 
     write_all(out, [json_text(status.record(), out)] if as_json else status.lines())

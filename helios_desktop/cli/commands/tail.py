@@ -16,7 +16,7 @@ from helios_desktop.cli import time_options
 from helios_desktop.cli.event_format import line_formatter, line_stream, raw_line, warn_of_unknown_types
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
 from helios_desktop.cli.live_cluster import open_cluster, print_live
-from helios_desktop.cli.output import Output, has_colours, print_ending, print_message
+from helios_desktop.cli.output import Output, has_colours, print_exit_message, print_message
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import ResolvedSource, source_argument
@@ -27,7 +27,7 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError, op
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, Severity
+from helios_desktop.core.model.event_types import PERIODIC_OMITTED_NOTICE, Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.registry import is_message
@@ -143,14 +143,14 @@ async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: Text
 
 def _warn_of_omissions(options: TailOptions, err: TextIO) -> None:
     if options.events.hidden_types:
-        print_message(err, f"{PERIODIC_LEFT_OUT} To see them, add --periodic.")
+        print_message(err, f"{PERIODIC_OMITTED_NOTICE} To see them, add --periodic.")
 
 
 def _event_listener(output: Output, format_line: Callable[[Event], str], events: EventFilter) -> Listener:
     def listener(_observation: Observation, new_events: tuple[Event, ...]) -> None:
         for event in new_events:
             # Skip events that only complete an earlier event.
-            if event.completes is None and _admits(events, event):
+            if event.completes is None and _matches_filter(events, event):
                 output.write(format_line(event))
 
     return listener
@@ -161,13 +161,13 @@ def _raw_listener(output: Output, events: EventFilter, *, is_terminal: bool) -> 
         if not is_message(observation):
             return
         # Without a filter, also print messages that produced no events.
-        if events == EVERYTHING or any(_admits(events, event) and not event.is_derived for event in new_events):
+        if events == EVERYTHING or any(_matches_filter(events, event) and not event.is_derived for event in new_events):
             output.write(raw_line(observation, is_terminal=is_terminal))
 
     return listener
 
 
-def _admits(events: EventFilter, event: Event) -> bool:
+def _matches_filter(events: EventFilter, event: Event) -> bool:
     return events.matches_type(event.type) and events.matches_names(event.node, event.observer)
 
 
@@ -198,7 +198,7 @@ async def tail_recording(path: Path, options: TailOptions, *, out: TextIO, err: 
     result = stopped[0] if stopped else CommandResult(StopReason.FINISHED)
     if result.error is not None:
         raise result.error
-    print_ending(err, result)
+    print_exit_message(err, result)
     if not stopped:
         _warn_of_omissions(options, err)
     return result.code

@@ -16,7 +16,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
+from helios_desktop.cli.file_arguments import prepare_recording, reanalyze_option
 from helios_desktop.cli.output import ProgressLine, write_all
 from helios_desktop.cli.source_options import ResolvedSource, optional_source_argument
 from helios_desktop.core.journal.files import RecordingError
@@ -113,7 +113,7 @@ def command(
     # The headless build has no Qt, even if `ssh -X` provides a display.
     if can_use_terminal and getattr(sys, "frozen", False) and find_spec("PySide6") is None:
         return _show_in_terminal(source)
-    if problem := _why_no_window():
+    if problem := _gui_startup_problem():
         if offers_tour:
             return _run_tour(source, f"The GUI cannot open, so this is a text tour. {_qt_library_problem() or problem}")
         if not can_use_terminal:
@@ -133,14 +133,14 @@ def command(
         reanalyzes=reanalyzes,
     )
     size = size or _DEFAULT_SIZE
-    picture = None if screenshot is None else Screenshot(screenshot, after_s or _DEFAULT_AFTER_S, size)
+    screenshot_request = None if screenshot is None else Screenshot(screenshot, after_s or _DEFAULT_AFTER_S, size)
     try:
-        return startup.run(startup.StartOptions(request, source.resolve, theme, picture))
+        return startup.run(startup.StartOptions(request, source.resolve, theme, screenshot_request))
     except (ScreenshotError, RecordingError) as error:
         raise CommandError(ExitCode.FAILURE, str(error)) from None
 
 
-def command_like(word: str, commands: Iterable[str]) -> str:
+def closest_command(word: str, commands: Iterable[str]) -> str:
     """Return the command name that most closely matches `word`, or "" if none is similar."""
     if word in SOURCES:
         return ""  # do not suggest `fetch` for `etcd`
@@ -160,7 +160,7 @@ async def _run_tour(source: ResolvedSource, introduction: str) -> int:
 
 def _without_display(source: ResolvedSource) -> Coroutine[Any, Any, int]:
     program = click.get_current_context().command
-    if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
+    if isinstance(program, click.Group) and (similar := closest_command(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
     if not source.is_given:
         advice = f"To watch a cluster in this terminal, specify it, or try “{PROGRAM} --demo”."
@@ -189,7 +189,7 @@ async def _show_in_terminal(source: ResolvedSource) -> int:
 async def _print_incidents(recording: Path, *, reanalyzes: bool) -> int:
     from helios_desktop.cli.commands import incidents  # noqa: PLC0415 - it loads numpy, which would delay --help
 
-    async with judged_recording(recording, reanalyzes=reanalyzes) as path:
+    async with prepare_recording(recording, reanalyzes=reanalyzes) as path:
         return await incidents.incidents_of_recording(
             path, incidents.IncidentsOptions(), out=sys.stdout, err=sys.stderr, colour=False
         )
@@ -219,7 +219,7 @@ def _qt_library_problem() -> str:
     return f"{message} To install them: {install_command(missing.values())}"
 
 
-def _why_no_window() -> str:
+def _gui_startup_problem() -> str:
     """Return an error message with a suggested fix if the GUI cannot start, or "" if it can.
 
     Qt itself would abort, or fail without reporting the cause.

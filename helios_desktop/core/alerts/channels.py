@@ -29,11 +29,11 @@ from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
 from helios_protocol.timestamps import NS, EpochNs, format_timestamp
-from helios_system.compat import IS_WINDOWS, NO_CONSOLE_WINDOW, find_windows_program, split_command, system_reason
+from helios_system.compat import IS_WINDOWS, NO_CONSOLE_WINDOW, find_windows_program, os_error_message, split_command
 from helios_system.root_safety import UntrustedError, check_trusted
 from helios_system.sockets import client_socket
 from helios_system.tasks import error_name
-from helios_system.timeouts import patient_timeout, wait_at_most
+from helios_system.timeouts import lag_tolerant_timeout, wait_at_most
 
 COMMAND_TIMEOUT_S: Final = 30.0
 _MAX_TEXT_CHARACTERS: Final = 1_000
@@ -261,7 +261,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
 
     from helios_desktop.core.sources.net.http import parse_retry_after  # noqa: PLC0415 - see above
     from helios_desktop.core.sources.net.network_errors import failure_of_request  # noqa: PLC0415 - see above
-    from helios_desktop.core.sources.net.proxies import proxy_of, through  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.net.proxies import proxy_of, proxy_suffix  # noqa: PLC0415 - see above
     from helios_desktop.core.sources.net.tls import SYSTEM_TLS  # noqa: PLC0415 - see above
 
     try:
@@ -276,7 +276,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
         proxy = proxy_of(address)
         connector = aiohttp.TCPConnector(socket_factory=client_socket)
         async with (
-            patient_timeout(_WEBHOOK_TIMEOUT_S),
+            lag_tolerant_timeout(_WEBHOOK_TIMEOUT_S),
             aiohttp.ClientSession(connector=connector, cookie_jar=aiohttp.DummyCookieJar()) as http,
             http.post(
                 url,
@@ -295,7 +295,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
         failure = failure_of_request(error, address, proxy)
     else:
         if proxy is None or status != HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
-            _check_status(address.host, status, retry_after_s, through(proxy))
+            _check_status(address.host, status, retry_after_s, proxy_suffix(proxy))
             return f"Delivered to {address.host}."
         failure = proxy.refusal(status)
 
@@ -384,7 +384,7 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
             f"Cannot run {program}: {error}.", "Copy it to a folder that only root can change."
         ) from None
     except (OSError, ValueError) as error:
-        reason = system_reason(error) if isinstance(error, OSError) else "invalid characters"
+        reason = os_error_message(error) if isinstance(error, OSError) else "invalid characters"
         raise DeliveryError(
             f"Cannot run {program}: {reason}.",
             "Use the full path of a program, and make sure that you can execute it.",

@@ -13,9 +13,9 @@ from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem, Condition
 from helios_desktop.core.alerts.urgency import PAST_OUTAGE, find_urgency, may_continue
-from helios_desktop.core.cluster.headline import is_quorum_at_risk, tunnel_doubt
+from helios_desktop.core.cluster.headline import is_quorum_at_risk, tunnel_warning
 from helios_desktop.core.cluster.health.joining import is_waiting_to_join
-from helios_desktop.core.cluster.health.monitor_stalls import fresh_since_ns, lateness_doubt
+from helios_desktop.core.cluster.health.monitor_stalls import fresh_since_ns, stall_warning
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.config.settings import AlertKind
@@ -75,8 +75,8 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     if are_all_lost and (expected or not state.observers or state.is_disconnected):
         unknown.add("observer_lost")  # if all servers are lost together, that is one condition
     # After data resumes, delay the resolution while write availability is still unknown.
-    sight_regained_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0
-    if state.health.writes is Writes.UNKNOWN and state.now_ns - sight_regained_ns < STABLE_NS:
+    data_resumed_ns = (state.blind_spans[-1].until_ns or 0) if state.blind_spans else 0
+    if state.health.writes is Writes.UNKNOWN and state.now_ns - data_resumed_ns < STABLE_NS:
         unknown.add("observer_lost")
     if not state.members:
         unknown.add("incident")
@@ -90,7 +90,7 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
 
 
-def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, troubles: Collection[str] = ()) -> bool:
+def appears_resolved(key: AlertKey, nodes: Iterable[str], state: ClusterState, troubles: Collection[str] = ()) -> bool:
     """Return whether an alert appears resolved when its condition is absent but was not observed to end.
 
     After a monitor restart, the same problem may reappear under a different subject, or may not be detected yet.
@@ -115,10 +115,10 @@ def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, trouble
     is_unknown = health.level is Health.UNKNOWN and health.writes is not Writes.WORKING
     if is_unknown or health.level is Health.CRITICAL or any(incident.subject == subject for incident in incidents):
         return False
-    return not any(is_out(state, node) for node in nodes)
+    return not any(is_missing_member(state, node) for node in nodes)
 
 
-def is_out(state: ClusterState, node: str) -> bool:
+def is_missing_member(state: ClusterState, node: str) -> bool:
     """Return whether the node is still a member, but is not known to be reachable."""
     member = state.health.members.get(node)
     return member is not None and member.reachability is not Reachability.REACHABLE
@@ -156,7 +156,7 @@ def _incident_text(incident: Incident, state: ClusterState, due: Iterable[AlertP
     if any(outage.certainty is Certainty.SUSPECTED and outage.is_lasting for outage in incident.outages):
         text += " The cluster was idle, so it may be only the gateways that have failed."
 
-    is_past_outage_due = any(trouble.name == PAST_OUTAGE for trouble in due)
+    is_past_outage_due = any(problem.name == PAST_OUTAGE for problem in due)
     if is_past_outage_due and not incident.worst_outage and incident.outage and incident.outage.ended_ns:
         text += f" {incident.outage.sentence}"
 
@@ -220,8 +220,8 @@ def _lost_observers(
         last_ns = max(
             (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
         )
-        doubt = tunnel_doubt(missing) or lateness_doubt(state)
-        text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {doubt}"
+        caveat = tunnel_warning(missing) or stall_warning(state)
+        text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {caveat}"
         # Critical, because this is indistinguishable from all members losing power.
         yield _observer_lost("", text.rstrip(), Severity.CRITICAL, last_ns)
         return
@@ -236,8 +236,8 @@ def _lost_observers(
             continue  # the incident explains it
 
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-        doubt = tunnel_doubt([observer]) or lateness_doubt(state)
-        text = f"No status from {observer.server} {name}. {doubt}"
+        caveat = tunnel_warning([observer]) or stall_warning(state)
+        text = f"No status from {observer.server} {name}. {caveat}"
         is_connected = observer.connection.phase in RECEIVING
         since_ns = observer.freshness.last_status_ns if is_connected else observer.traffic.last_ns
         yield _observer_lost(observer.name, text.rstrip(), Severity.WARNING, since_ns)
@@ -356,7 +356,7 @@ def check_alerts(alerts: Alerts, report: ConditionReport, now_ns: EpochNs) -> tu
         active[key] = _new_alert(number, condition, seen_ns, now_ns, earlier)
         changed.append(active[key])
 
-    present = frozenset(trouble.name for condition in report.conditions for trouble in condition.named)
+    present = frozenset(problem.name for condition in report.conditions for problem in condition.named)
     next_alerts = Alerts(
         checked_ns=now_ns,
         active=active,

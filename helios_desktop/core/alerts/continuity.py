@@ -15,9 +15,9 @@ from helios_desktop.core.alerts.conditions import (
     Alerts,
     ConditionReport,
     EndedCondition,
-    is_out,
+    appears_resolved,
+    is_missing_member,
     is_reporting,
-    seems_over,
 )
 from helios_desktop.core.alerts.reconciler import UNSEEN_END_CHECKS
 from helios_desktop.core.cluster.state import ClusterState
@@ -71,28 +71,28 @@ class _TrackedAlert:
             self.text = condition.text
             self.nodes |= {span.node for span in incident.spans if span.is_open and span.node}
 
-        numbered = {trouble: self._renumber(trouble, incident, state.now_ns) for trouble in condition.named}
-        due = frozenset(numbered[trouble] for trouble in condition.due)
+        numbered = {problem: self._renumber(problem, incident, state.now_ns) for problem in condition.named}
+        due = frozenset(numbered[problem] for problem in condition.due)
         return replace(condition, due=due, named=frozenset(numbered.values()))
 
-    def _renumber(self, trouble: AlertProblem, incident: Incident, now_ns: EpochNs) -> AlertProblem:
+    def _renumber(self, problem: AlertProblem, incident: Incident, now_ns: EpochNs) -> AlertProblem:
         """Convert a problem's per-incident occurrence number to a per-alert number.
 
         Each incident counts from 1, so a new outage would otherwise appear to have been announced already.
         """
-        last = self.sightings.get(trouble.name)
+        last = self.sightings.get(problem.name)
         if last is None:
             offset = 0
         elif last.incident_key == incident.key:
             offset = last.offset
         elif now_ns - last.at_ns < _HANDOVER_NS:
-            offset = last.occurrence - trouble.occurrence
+            offset = last.occurrence - problem.occurrence
         else:
-            offset = last.occurrence - trouble.occurrence + 1
+            offset = last.occurrence - problem.occurrence + 1
 
-        occurrence = trouble.occurrence + offset
-        self.sightings[trouble.name] = _Sighting(incident.key, offset, occurrence, now_ns)
-        return AlertProblem(trouble.name, occurrence)
+        occurrence = problem.occurrence + offset
+        self.sightings[problem.name] = _Sighting(incident.key, offset, occurrence, now_ns)
+        return AlertProblem(problem.name, occurrence)
 
 
 class AlertContinuity:
@@ -164,7 +164,7 @@ class AlertContinuity:
             addresses = self._removed_addresses
 
         address_by_node = {node: address for node, address in self._address_by_node.items() if address in addresses}
-        missing = {node: address for node, address in address_by_node.items() if is_out(state, node)}
+        missing = {node: address for node, address in address_by_node.items() if is_missing_member(state, node)}
         if missing or (address_by_node and not state.members):
             condition = _held_condition(alert, f"No status from {members_text(sorted_names(address_by_node))}.")
             return condition if _may_have_other_source(state) else _with_restore_advice(condition, missing)
@@ -225,9 +225,9 @@ class AlertContinuity:
     def _awaits_recovery(self, node: str, tracked: _TrackedAlert, state: ClusterState) -> bool:
         """Return whether a node is still missing. Unless the alert is held, only silent nodes with an address count."""
         if tracked.is_held:
-            return is_out(state, node)
+            return is_missing_member(state, node)
         reports = any(observer.node == node and is_reporting(observer) for observer in state.active_observers)
-        return node in self._address_by_node and is_out(state, node) and not reports
+        return node in self._address_by_node and is_missing_member(state, node) and not reports
 
     def _unmonitored_nodes(self, tracked: _TrackedAlert, state: ClusterState) -> Iterator[tuple[str, str]]:
         """Yield `(node ID, removed address)` for each affected node that no longer has a data source."""
@@ -265,8 +265,8 @@ def _confirm_end(
     if isinstance(found, EndedCondition):
         return found if found.is_end_seen else replace(found, until_ns=state.now_ns)
 
-    trouble_names = {trouble.name for trouble in alert.troubles}
-    if found is not None or not seems_over(alert.key, (), state, trouble_names):
+    problem_names = {problem.name for problem in alert.troubles}
+    if found is not None or not appears_resolved(alert.key, (), state, problem_names):
         tracked.healthy_checks.clear()
         return None
     tracked.healthy_checks.append(state.now_ns)

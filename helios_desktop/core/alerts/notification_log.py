@@ -76,22 +76,22 @@ class SentAlert(Struct, frozen=True):
         """The number of rejected proposals to resolve this alert (see `votes`)."""
         return self.votes // 2
 
-    def announcement(self, trouble: AlertProblem, taken: Collection[str] = ()) -> str:
+    def announcement(self, problem: AlertProblem, taken: Collection[str] = ()) -> str:
         """Return the numbered log name for a newly detected problem, such as `outage 2`.
 
         Occurrences are numbered by the log, because an individual recorder may have missed earlier ones.
 
         Args:
-            trouble: The problem. If its `occurrence` is 0, its name is returned without a number.
+            problem: The problem. If its `occurrence` is 0, its name is returned without a number.
             taken: Names that this recorder has used for earlier occurrences.
 
         Returns:
             The problem's most recently announced name, or the next in sequence if that name is in `over` or `taken`.
         """
-        if not trouble.occurrence:
-            return trouble.name
+        if not problem.occurrence:
+            return problem.name
 
-        names = (f"{trouble.name} {number}" for number in count(1))
+        names = (f"{problem.name} {number}" for number in count(1))
         latest = next(names)
         while (following := next(names)) in self.active.troubles:
             latest = following
@@ -126,7 +126,7 @@ def _stage(notification: Notification) -> Stage:
     return Stage(notification.until_ns is not None, notification.severity, notification.repeat)
 
 
-def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
+def create_entry(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
     """Create the log entry for a new alert. Nothing is due until `with_channels` adds channels.
 
     Args:
@@ -147,7 +147,7 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
     return replace(entry, active=replace(notification, nodes=frozenset(alert.nodes), troubles=troubles))
 
 
-def continued(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: frozenset[str] = frozenset()) -> SentAlert:
+def with_update(entry: SentAlert, alert: Alert, now_ns: EpochNs, troubles: frozenset[str] = frozenset()) -> SentAlert:
     """Return the updated notification log entry of an alert that is still active.
 
     A new notification is queued if the severity has increased, a reminder is due, or `troubles` contains a new name.
@@ -192,7 +192,7 @@ def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
     return entry if entry.votes % 2 == is_over else replace(entry, votes=min(entry.votes + 1, _MAX_COUNT))
 
 
-def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
+def with_end_number(entry: SentAlert, log: NotificationLog) -> SentAlert:
     """Return a resolved entry with the next `end_number` assigned. Active entries are returned unchanged.
 
     Call this when an alert ends. `log` must not be empty, and is not modified.
@@ -202,7 +202,7 @@ def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
     return replace(entry, end_number=min(1 + max(other.end_number for other in log.values()), _MAX_COUNT))
 
 
-def ended(entry: SentAlert, text: str, until_ns: EpochNs, *, is_end_seen: bool = True) -> SentAlert:
+def with_resolution(entry: SentAlert, text: str, until_ns: EpochNs, *, is_end_seen: bool = True) -> SentAlert:
     """Return a copy of the entry with a resolution notification.
 
     Args:
@@ -215,7 +215,7 @@ def ended(entry: SentAlert, text: str, until_ns: EpochNs, *, is_end_seen: bool =
     return replace(entry, resolved=replace(entry.active, text=text, until_ns=until_ns, is_end_seen=is_end_seen))
 
 
-def moved(entry: SentAlert, by_ns: int) -> SentAlert:
+def with_time_shift(entry: SentAlert, by_ns: int) -> SentAlert:
     """Return the entry with its timestamps shifted by `by_ns` after a clock adjustment.
 
     The ID is unchanged. Negative shifts are clamped at the epoch.
@@ -233,15 +233,15 @@ def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notific
     return replace(entry, delivered={**entry.delivered, channel: stage})
 
 
-def merged(own: NotificationLog, other: NotificationLog) -> NotificationLog:
+def merge_logs(own: NotificationLog, other: NotificationLog) -> NotificationLog:
     """Return the union of two notification logs, without modifying them.
 
     For an alert in both logs, the most advanced notification and delivery state wins.
     """
-    return own | {key: _merged(own[key], entry) if key in own else entry for key, entry in other.items()}
+    return own | {key: _merge_entries(own[key], entry) if key in own else entry for key, entry in other.items()}
 
 
-def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
+def _merge_entries(alert: SentAlert, other: SentAlert) -> SentAlert:
     def order(notification: Notification) -> tuple[Stage, bool, int, str, list[str]]:
         earliness = -(notification.until_ns or 0)
         return (
@@ -266,7 +266,7 @@ def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
     )
 
 
-def pruned(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[NotificationLog, int]:
+def prune_log(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[NotificationLog, int]:
     """Drop the finished entries beyond `KEPT_ENTRIES`, and any entries beyond `MAX_ENTRIES`.
 
     Args:

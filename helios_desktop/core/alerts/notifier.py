@@ -148,14 +148,14 @@ class Notifier:
     def merge(self, other: NotificationLog) -> None:
         """Merge another gateway's `shared_log` into the notification log, so that its deliveries are not repeated."""
         shared = {key: entry for key, entry in other.items() if entry.kind not in OWN_KINDS}
-        self._replace(notification_log.merged(self._entries, shared))
+        self._replace(notification_log.merge_logs(self._entries, shared))
 
     def shift(self, by_ns: int) -> None:
         """Shift the log's timestamps after a clock adjustment, to keep durations and reminders correct.
 
         `by_ns` is negative if the clock was set back.
         """
-        self._replace({key: notification_log.moved(entry, by_ns) for key, entry in self._entries.items()})
+        self._replace({key: notification_log.with_time_shift(entry, by_ns) for key, entry in self._entries.items()})
 
     def update(self, source: ClusterSource, alerts: Alerts, changed: Collection[Alert]) -> None:
         """Bring the notification log up to date, so that `run` delivers what is due. Call this once per check.
@@ -213,7 +213,7 @@ class Notifier:
 
     def _replace(self, entries: NotificationLog) -> None:
         if entries != self._entries:
-            entries, dropped = notification_log.pruned(entries, channels_of(self._settings()))
+            entries, dropped = notification_log.prune_log(entries, channels_of(self._settings()))
             if dropped:
                 _log.error("too many alerts are waiting for delivery; dropped the oldest %d", dropped)
         if entries != self._entries:
@@ -255,7 +255,7 @@ class Notifier:
         if path is None or path == self._path:
             return
         self._path = path
-        self._entries = notification_log.merged(self._entries, _read(path))
+        self._entries = notification_log.merge_logs(self._entries, _read(path))
         self._is_saved.clear()
         self._is_changed.set()
 

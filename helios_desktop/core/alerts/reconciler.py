@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts import notification_log
 from helios_desktop.core.alerts.alert import Alert, AlertKey, AlertProblem
 from helios_desktop.core.alerts.channels import AlertChannel
-from helios_desktop.core.alerts.conditions import Alerts, ending_keys, is_reporting, seems_over
+from helios_desktop.core.alerts.conditions import Alerts, appears_resolved, ending_keys, is_reporting
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
 from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.cluster.state import ClusterState
@@ -93,7 +93,7 @@ class AlertCheck:
         """Return the resolved alert with this `Alert.number`, or None if there is none."""
         return next((alert for alert in reversed(self.alerts.resolved) if alert.number == number), None)
 
-    def worded(self, alert: Alert) -> Alert:
+    def as_logged(self, alert: Alert) -> Alert:
         """Return the alert as it is written to the notification log.
 
         A standby's `observer_lost` becomes a warning about its own connection, because data that only a standby lacks
@@ -138,7 +138,7 @@ class Reconciler:
 
         log = dict(log)
         for alert in self._missing(log, check):
-            entry = notification_log.opened(log, alert, check.cluster, check.environment)
+            entry = notification_log.create_entry(log, alert, check.cluster, check.environment)
             log[entry.active.id] = notification_log.with_channels(entry, check.channels)
             self._numbers[entry.active.id] = alert.number
 
@@ -147,13 +147,13 @@ class Reconciler:
         if check.state.health.level is not Health.UNKNOWN:
             self._checks_with_data += 1
         for key in unresolved:
-            entry = replace(log[key], over=log[key].over.union(self._over(log[key], check)))
+            entry = replace(log[key], over=log[key].over.union(self._ended_problems(log[key], check)))
             if (active := check.alerts.active.get(entry.key)) is not None:
                 self._numbers[key] = active.number
                 self._entered[entry.key] = active
-                log[key] = self._continued(entry, active, check)
+                log[key] = self._update_active_entry(entry, active, check)
             else:
-                log[key] = notification_log.numbered(self._ended(entry, check), log)
+                log[key] = notification_log.with_end_number(self._update_inactive_entry(entry, check), log)
 
         self._numbers = {key: number for key, number in self._numbers.items() if key in unresolved}
         self._entered = {key: alert for key, alert in self._entered.items() if key in check.alerts.active}
@@ -171,7 +171,7 @@ class Reconciler:
         self._waiting = {}
         for alert in check.wanted:
             if alert.key not in open_keys and alert.key not in check.alerts.cleared and self._is_new(alert, check):
-                candidates[alert.number] = check.worded(alert)
+                candidates[alert.number] = check.as_logged(alert)
 
         # A standby started after the members were lost sees only a lack of data, not the incident.
         is_loss_explained = not check.has_lease and ("incident", HEALTH) in open_keys
@@ -192,7 +192,7 @@ class Reconciler:
         is_seen = check.can_see(alert) and check.is_current(alert)
         return is_seen and self._count("outlasting", alert.number) > LAG_CHECKS
 
-    def _over(self, entry: SentAlert, check: AlertCheck) -> Iterator[str]:
+    def _ended_problems(self, entry: SentAlert, check: AlertCheck) -> Iterator[str]:
         """Yield the names of announced problems that have ended."""
         key = entry.active.id
         is_working = check.state.health.level not in {Health.UNKNOWN, Health.CRITICAL}
@@ -204,7 +204,7 @@ class Reconciler:
             if has_ended and (is_old or name in self._announcements[key].values()):
                 yield name
 
-    def _continued(self, entry: SentAlert, alert: Alert, check: AlertCheck) -> SentAlert:
+    def _update_active_entry(self, entry: SentAlert, alert: Alert, check: AlertCheck) -> SentAlert:
         entry = notification_log.with_channels(entry, check.channels)
         if check.can_see(alert):
             entry = notification_log.with_vote(entry, is_over=False)
@@ -214,27 +214,27 @@ class Reconciler:
         names = self._announcements[entry.active.id]
         taken = set(names.values())
         troubles = frozenset(
-            names.setdefault((alert.number, trouble), entry.announcement(trouble, taken)) for trouble in alert.troubles
+            names.setdefault((alert.number, problem), entry.announcement(problem, taken)) for problem in alert.troubles
         )
-        updated = notification_log.continued(entry, check.worded(alert), check.alerts.checked_ns, troubles)
+        updated = notification_log.with_update(entry, check.as_logged(alert), check.alerts.checked_ns, troubles)
         if check.decides(alert.kind) and alert.key not in check.alerts.cleared:
             return updated
         is_missing = updated != entry and check.is_current(alert)
         return updated if is_missing and self._count("update", entry.active.id) > LAG_CHECKS else entry
 
-    def _ended(self, entry: SentAlert, check: AlertCheck) -> SentAlert:
+    def _update_inactive_entry(self, entry: SentAlert, check: AlertCheck) -> SentAlert:
         """Update an entry that has no active alert, resolving it once there is enough evidence."""
         active = entry.active
         seen = check.end_of(self._numbers.get(active.id))
         if seen is None:
             is_delayed = entry.kind != "incident" and entry.key in check.alerts.pending
-            if is_delayed or not seems_over(entry.key, active.nodes, check.state, active.troubles):
+            if is_delayed or not appears_resolved(entry.key, active.nodes, check.state, active.troubles):
                 return entry
             until_ns = check.alerts.checked_ns - (UNSEEN_END_CHECKS - 1) * NS
-            ended = notification_log.ended(entry, active.text, until_ns, is_end_seen=False)
+            ended = notification_log.with_resolution(entry, active.text, until_ns, is_end_seen=False)
         else:
             text = active.text if entry.kind == "observer_lost" and seen.is_end_seen else seen.text
-            ended = notification_log.ended(entry, text, seen.until_ns or 0, is_end_seen=seen.is_end_seen)
+            ended = notification_log.with_resolution(entry, text, seen.until_ns or 0, is_end_seen=seen.is_end_seen)
             if seen in check.changed and check.decides(entry.kind):
                 return ended
         checks = self._count("over", active.id, entry.objections)

@@ -46,30 +46,30 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
         now_ns: The exact time of the last tick. A problem counts only if its rule fired at that tick, except for past
             outages that were not announced.
     """
-    troubles = _troubles(incident)
+    troubles = _spans_by_problem(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
     troubles = {name: spans for name, spans in troubles.items() if _is_current(spans, now_ns)}
 
     severity, due, named = _slowness(troubles.pop(_SLOW, []), slow_for_s, now_ns)
     for name, spans in troubles.items():
         if name == _NETWORK:  # links flap constantly under packet loss
-            trouble = AlertProblem(name)
-            has_lasted = _has_lasted(spans)
+            problem = AlertProblem(name)
+            is_sustained = _is_sustained(spans)
         else:
             *earlier_runs, last_run = runs(spans)
-            occurrence = min(1 + sum(map(_has_lasted, earlier_runs)), _MAX_REPEATS)
-            has_lasted = _has_lasted(spans if occurrence == 1 else last_run)
+            occurrence = min(1 + sum(map(_is_sustained, earlier_runs)), _MAX_REPEATS)
+            is_sustained = _is_sustained(spans if occurrence == 1 else last_run)
             # An earlier blip may have been mentioned alongside another problem. That must not suppress this loss.
             if any(span.severity is Severity.CRITICAL for span in last_run):
                 occurrence += len(earlier_runs)
             elif earlier_runs:
                 occurrence += 1
-            trouble = AlertProblem(name, occurrence)
+            problem = AlertProblem(name, occurrence)
 
-        if has_lasted:
+        if is_sustained:
             severity = max(severity, _severity(spans))
-            due |= {trouble}
-        named |= {trouble}
+            due |= {problem}
+        named |= {problem}
 
     if outage_count := _unannounced_outages(incident):
         past_outage = AlertProblem(PAST_OUTAGE, outage_count)
@@ -87,7 +87,7 @@ def _unannounced_outages(incident: Incident) -> int:
         spans = [
             span for span in critical if outage.began_ns.earliest <= span.last_ns and span.found_ns <= outage.ended_ns
         ]
-        if not _has_lasted(spans):
+        if not _is_sustained(spans):
             count += 1
     return count
 
@@ -101,7 +101,7 @@ def may_continue(incident: Incident, announced: Collection[str]) -> bool:
         incident: An open incident.
         announced: The `Notification.troubles` of the earlier alert.
     """
-    is_hiccup = set(_troubles(incident)) == {_SLOW} and _SLOW not in announced
+    is_hiccup = set(_spans_by_problem(incident)) == {_SLOW} and _SLOW not in announced
     return incident.severity > Severity.NOTICE and not is_hiccup
 
 
@@ -114,18 +114,18 @@ def _slowness(spans: Sequence[FindingSpan], for_s: int, now_ns: int) -> Urgency:
     named = {AlertProblem(_SLOW)}
     slow_nodes = {span.node for span in spans if span.node and span.last_ns >= now_ns}
     for node in slow_nodes:
-        trouble = AlertProblem(f"{_SLOW} {node}")
-        named.add(trouble)
+        problem = AlertProblem(f"{_SLOW} {node}")
+        named.add(problem)
         if _is_slow_for([span for span in spans if span.node == node], SLOW_FOR_S, now_ns):
-            due.add(trouble)
+            due.add(problem)
     return Urgency(_severity(spans), frozenset(due), frozenset(named))
 
 
-def _troubles(incident: Incident) -> dict[str, list[FindingSpan]]:
+def _spans_by_problem(incident: Incident) -> dict[str, list[FindingSpan]]:
     troubles: dict[str, list[FindingSpan]] = {}
     for span in incident.spans:
         if span.severity > Severity.NOTICE and span.cause in RULES:
-            troubles.setdefault(_trouble_name(span), []).append(span)
+            troubles.setdefault(_problem_name(span), []).append(span)
 
     # A pattern's notification covers all further losses of the same member.
     for span in incident.spans:
@@ -134,7 +134,7 @@ def _troubles(incident: Incident) -> dict[str, list[FindingSpan]]:
     return troubles
 
 
-def _trouble_name(span: FindingSpan) -> str:
+def _problem_name(span: FindingSpan) -> str:
     rule = RULES[span.cause]
     if rule.is_permanent or rule.is_pattern or (span.severity is Severity.CRITICAL and rule.scope is Scope.CAUSE):
         return rule.name
@@ -158,11 +158,11 @@ def _is_current(spans: Sequence[FindingSpan], now_ns: int) -> bool:
 
 
 def _severity(spans: Sequence[FindingSpan]) -> Severity:
-    is_critical = _has_lasted([span for span in spans if span.severity is Severity.CRITICAL])
+    is_critical = _is_sustained([span for span in spans if span.severity is Severity.CRITICAL])
     return Severity.CRITICAL if is_critical else Severity.WARNING
 
 
-def _has_lasted(spans: Sequence[FindingSpan]) -> bool:
+def _is_sustained(spans: Sequence[FindingSpan]) -> bool:
     """Return whether the spans of any one node add up to `FOR_S`."""
     nodes = {span.node for span in spans}
     return any(sum(span.held_s for span in spans if span.node == node) >= FOR_S for node in nodes)

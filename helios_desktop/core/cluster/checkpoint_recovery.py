@@ -73,7 +73,7 @@ def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
         if fold_version == FOLD_VERSION:
             raise
         return restore_foreign(stored)
-    return with_repair(_tried, state)
+    return with_repair(_validate, state)
 
 
 def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
@@ -93,7 +93,7 @@ def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
     return step(rebuilt)
 
 
-def _tried(state: ClusterState) -> ClusterState:
+def _validate(state: ClusterState) -> ClusterState:
     """Validate a restored state by applying a trial tick, and return the state unchanged.
 
     Validation cannot wait for the next observation, because the state may be displayed before then.

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster import health_cache
-from helios_desktop.core.cluster.headline import sum_up, sum_up_connections
+from helios_desktop.core.cluster.headline import summarize_connections, summarize_health
 from helios_desktop.core.cluster.health.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.joining import is_unconfigured, is_waiting_to_join
@@ -22,8 +22,11 @@ from helios_desktop.core.cluster.health.node_stats import collect_nodes
 from helios_desktop.core.cluster.health.outages import update_outages
 from helios_desktop.core.cluster.health.reachability import assess_members
 from helios_desktop.core.cluster.health.role_spans import update_role_spans
-from helios_desktop.core.cluster.health.unconfirmed_outages import restore_guesses, withdraw_guesses
-from helios_desktop.core.cluster.health.write_history import track_majority, track_progress, track_verdict
+from helios_desktop.core.cluster.health.unconfirmed_outages import (
+    restore_withdrawn_outages,
+    withdraw_unconfirmed_outages,
+)
+from helios_desktop.core.cluster.health.write_history import track_majority, track_progress, track_slow_writes
 from helios_desktop.core.cluster.health.writes import evaluate_writes
 from helios_desktop.core.cluster.incidents.grouping import refresh_outages, update_incidents
 from helios_desktop.core.cluster.ingest.connection_stats import unwatched_since_ns
@@ -65,12 +68,12 @@ _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALT
 _REFRESH_NS: Final = NS // 2
 """Minimum interval between evaluations triggered by routine statuses, which limits the cost of a message flood."""
 
-ViewUpdate = tuple[ClusterState, list[Event]]
+EvaluationResult = tuple[ClusterState, list[Event]]
 
 
 def after_report(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
-) -> ViewUpdate:
+) -> EvaluationResult:
     """Apply a changed report to the members, term and write history, and re-evaluate health if needed.
 
     Args:
@@ -105,7 +108,7 @@ def after_report(
     if has_status and new.node in state.members:
         state = replace(state, writes=track_progress(state.writes, after))
 
-    term = new.present_term
+    term = new.latest_term
     if term is not None and term > (state.term or 0):
         if state.term is not None:
             event = inferred("term_change", "", TermChange(state.term, term), observation, before=old.last_report)
@@ -115,8 +118,8 @@ def after_report(
     is_due = state.members is not old_members or _is_update_due(state, before, after, has_status=has_status)
     if after.connection.is_catching_up or not is_due:
         return state, events
-    state, view_events = evaluate_health(state, observation, old.last_report)
-    return state, events + view_events
+    state, health_events = evaluate_health(state, observation, old.last_report)
+    return state, events + health_events
 
 
 def _restarts(state: ClusterState, old: MemberReport, new: MemberReport) -> Iterator[MemberChange]:
@@ -132,7 +135,7 @@ def _restarts(state: ClusterState, old: MemberReport, new: MemberReport) -> Iter
 
 def _check_for_data_loss(
     state: ClusterState, before: ObserverState, after: ObserverState, observation: Observation
-) -> ViewUpdate:
+) -> EvaluationResult:
     """Check a new status for data loss. If the whole cluster was reset, clear its term, members and writes."""
     state = suspect_data_loss(state, before, after)
     if not has_cluster_term_fallen(state, before, after):
@@ -140,22 +143,22 @@ def _check_for_data_loss(
 
     old_index = 0 if state.writes.highest is None else state.writes.highest.value
     new_index = after.report.statuses[-1].progress or 0
-    body = ClusterReset(state.term or 0, after.report.present_term or 0, old_index, new_index)
+    body = ClusterReset(state.term or 0, after.report.latest_term or 0, old_index, new_index)
     event = inferred("cluster_reset", "", body, observation, before=before.report.last_report)
     return replace(state, term=None, members={}, nodes={}, writes=WriteHistory()), [event]
 
 
 def _is_update_due(state: ClusterState, before: ObserverState, after: ObserverState, *, has_status: bool) -> bool:
     """Return whether a report requires an immediate evaluation instead of waiting for the next tick."""
-    is_view_old = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
-    return is_view_old or _shape(before) != _shape(after)
+    is_refresh_due = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
+    return is_refresh_due or _trigger_fields(before) != _trigger_fields(after)
 
 
 def _updated_ns(state: ClusterState) -> int:
     return max((node.reported_ns or 0 for node in state.nodes.values()), default=0)
 
 
-def _shape(observer: ObserverState) -> tuple[object, ...]:
+def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
     """Return the fields that trigger an immediate evaluation when they change."""
     report = observer.report
     leader = None if report.status is None else report.status.value.leader
@@ -163,7 +166,7 @@ def _shape(observer: ObserverState) -> tuple[object, ...]:
     return (
         report.node,
         role,
-        report.present_term,
+        report.latest_term,
         leader,
         report.stopped is None,
         observer.freshness.steady_ns,
@@ -185,7 +188,7 @@ def _with_restart(state: ClusterState, restart: MemberChange) -> ClusterState:
         (other.kind, other.node) == (restart.kind, restart.node) and other.at_ns > restart.after_ns
         for other in state.changes
     )
-    return state if is_known else restore_guesses(with_change(state, restart))
+    return state if is_known else restore_withdrawn_outages(with_change(state, restart))
 
 
 def reset_cluster(state: ClusterState) -> ClusterState:
@@ -206,7 +209,9 @@ def reset_cluster(state: ClusterState) -> ClusterState:
     )
 
 
-def evaluate_health(state: ClusterState, observation: Observation, previous: Observation | None = None) -> ViewUpdate:
+def evaluate_health(
+    state: ClusterState, observation: Observation, previous: Observation | None = None
+) -> EvaluationResult:
     """Compute the cluster's health from the reports that are valid at `state.now_ns`.
 
     Args:
@@ -221,10 +226,10 @@ def evaluate_health(state: ClusterState, observation: Observation, previous: Obs
         return _without_status(state, unknown_health), []
 
     before = state
-    state = _with_blind_spans(state)
+    state = _with_no_data_spans(state)
     if not state.members:
         return replace(state, health=_without_members(state), nodes={}, outdated=DirtyLevel.VERDICT), []
-    if health_cache.stands(state):
+    if health_cache.is_valid(state):
         return health_cache.carry_forward(state), []
 
     is_tick = observation.kind is Kind.TICK
@@ -240,20 +245,20 @@ def evaluate_health(state: ClusterState, observation: Observation, previous: Obs
     is_elected = spans is not state.leaderships and spans[-1].until_ns is None and spans[-1].elected_ns == state.now_ns
     outages = update_outages(evidence, leadership, verdict, is_elected=is_elected)
     writes = track_majority(state.writes, evidence, leadership.leader)
-    writes = track_verdict(writes, verdict, state.now_ns)
+    writes = track_slow_writes(writes, verdict, state.now_ns)
     nodes = collect_nodes(evidence, leadership.leader, members)
     state = replace(state, leaderships=spans, outages=outages, writes=writes, nodes=nodes)
-    state = withdraw_guesses(state, evidence, leadership, verdict)
+    state = withdraw_unconfirmed_outages(state, evidence, leadership, verdict)
 
-    facts = RuleContext(state, evidence, leadership, members, verdict)
-    findings = _apply_rules(facts)
-    health = _health(facts, _merged(findings))
+    context = RuleContext(state, evidence, leadership, members, verdict)
+    findings = _apply_rules(context)
+    health = _health(context, _merge_findings(findings))
     role_spans = update_role_spans(state.role_spans, health, state.nodes, state.now_ns)
     state = replace(state, health=health, role_spans=role_spans)
 
     events = [*_leader_events(before, state, observation, previous), *_member_events(before, state, observation)]
     if is_tick:
-        state, incident_events = update_incidents(state, facts, findings, observation)
+        state, incident_events = update_incidents(state, context, findings, observation)
         events += incident_events
     elif state.outages[-1:] != before.outages[-1:]:
         state, incident_events = refresh_outages(state, observation)
@@ -286,10 +291,10 @@ def _without_members(state: ClusterState) -> ClusterHealth:
         return ClusterHealth(detail=text)
     if state.observers and all(is_unconfigured(observer.report) for observer in state.observers.values()):
         return ClusterHealth(detail="None of the nodes has joined a cluster yet.")
-    return sum_up_connections(state)
+    return summarize_connections(state)
 
 
-def _with_blind_spans(state: ClusterState) -> ClusterState:
+def _with_no_data_spans(state: ClusterState) -> ClusterState:
     """Open a `NoDataSpan` when all servers are stale, and close it when the next status arrives."""
     spans = state.blind_spans
     observers = state.active_observers
@@ -332,7 +337,7 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
 
     if last is not None and is_same:
         elected_ns = last.elected_ns
-    elif _is_seen(evidence, leadership):
+    elif _was_election_observed(evidence, leadership):
         elected_ns = now_ns
     else:
         elected_ns = None
@@ -340,7 +345,7 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
     return (*spans, span)[-MAX_SPANS:]
 
 
-def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
+def _was_election_observed(evidence: Evidence, leadership: Leadership) -> bool:
     """Return whether the election was observed.
 
     That is the case if the leader (or its followers, if it is not reporting) was in a different state shortly before.
@@ -363,50 +368,50 @@ def _is_seen(evidence: Evidence, leadership: Leadership) -> bool:
     return False
 
 
-def _apply_rules(facts: RuleContext) -> list[Finding]:
+def _apply_rules(context: RuleContext) -> list[Finding]:
     """Run the rules and return their findings, keeping only the highest-priority cause for each member."""
     findings: list[Finding] = []
     explained_nodes: set[str] = set()
-    for rule in rules_for(facts.state.source):
-        for finding in rule.find(facts, explained_nodes):
+    for rule in rules_for(context.state.source):
+        for finding in rule.find(context, explained_nodes):
             findings.append(finding)
             if rule.scope is Scope.CAUSE and not rule.is_permanent and finding.level is not Health.HEALTHY:
-                explained_nodes.update(node for node in finding.nodes if _explains(rule, facts, node))
+                explained_nodes.update(node for node in finding.nodes if _explains(rule, context, node))
     return findings
 
 
-def _explains(rule: Rule, facts: RuleContext, node: str) -> bool:
+def _explains(rule: Rule, context: RuleContext, node: str) -> bool:
     """Return whether a finding from `rule` suppresses lower-priority causes for `node`.
 
     Planned maintenance only explains lost members. Patterns never explain them, because every loss must be recorded.
     """
-    is_lost = node in facts.members and facts.members[node].is_lost
+    is_lost = node in context.members and context.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned
 
 
-def _merged(findings: Sequence[Finding]) -> list[Finding]:
+def _merge_findings(findings: Sequence[Finding]) -> list[Finding]:
     by_rule = groupby(findings, lambda finding: finding.cause)
-    return [finding for cause, alike in by_rule for finding in RULES[cause].merge(alike)]
+    return [finding for cause, group in by_rule for finding in RULES[cause].merge(group)]
 
 
-def _health(facts: RuleContext, findings: list[Finding]) -> ClusterHealth:
-    state = facts.state
-    evidence = facts.evidence
-    leadership = facts.leadership
+def _health(context: RuleContext, findings: list[Finding]) -> ClusterHealth:
+    state = context.state
+    evidence = context.evidence
+    leadership = context.leadership
     findings.sort(key=lambda finding: _LEVELS.index(finding.level))
-    members = {node: _with_label(member, findings) for node, member in facts.members.items()}
+    members = {node: _with_label(member, findings) for node, member in context.members.items()}
     voters = [members[node] for node in evidence.voters]
     votes = Votes(sum(not voter.is_lost for voter in voters), len(voters), evidence.quorum)
-    tolerance = _tolerance(facts, findings, voters, votes)
-    level, headline, detail, is_partial = sum_up(facts, findings, votes, tolerance)
+    tolerance = _tolerance(context, findings, voters, votes)
+    level, headline, detail, is_partial = summarize_health(context, findings, votes, tolerance)
 
     return ClusterHealth(
         level=level,
         headline=headline,
         detail=detail,
         since_ns=_level_since_ns(state, level, findings, is_partial=is_partial),
-        writes=facts.writes.writes,
-        writes_text=facts.writes.text,
+        writes=context.writes.writes,
+        writes_text=context.writes.text,
         has_leader=leadership.exists,
         leader=leadership.leader,
         leader_since_ns=None if leadership.leader is None else election_time_ns(state, state.leaderships[-1]),
@@ -418,17 +423,17 @@ def _health(facts: RuleContext, findings: list[Finding]) -> ClusterHealth:
         reasons=_reasons(findings, members.values()),
         blind_spot=adviser_of(evidence.state.observers.values()).blind_spot(evidence),
         is_partial=is_partial,
-        was_healthy_ns=_was_healthy(state) if level is Health.UNKNOWN else None,
+        was_healthy_ns=_last_healthy_period(state) if level is Health.UNKNOWN else None,
     )
 
 
 def _tolerance(
-    facts: RuleContext, findings: Sequence[Finding], voters: Sequence[MemberHealth], votes: Votes
+    context: RuleContext, findings: Sequence[Finding], voters: Sequence[MemberHealth], votes: Votes
 ) -> int | None:
     """Return the number of additional voter failures that the cluster can tolerate, or None if uncertain."""
-    if facts.writes.writes is Writes.STOPPED and (facts.leadership.gets_no_responses or votes.left < votes.quorum):
+    if context.writes.writes is Writes.STOPPED and (context.leadership.gets_no_responses or votes.left < votes.quorum):
         return 0
-    if not facts.leadership.exists or facts.evidence.is_partial:
+    if not context.leadership.exists or context.evidence.is_partial:
         return None
     # An unresponsive member may still be working, and a member with an unrecognized role may not be a voter.
     if any(voter.silence or voter.other_role for voter in voters):
@@ -440,7 +445,7 @@ def _tolerance(
     if at_least != at_most:
         return None
     # With failing links, the remaining members may be unable to elect a leader.
-    if at_most and _do_links_fail(facts, findings):
+    if at_most and _has_failing_links(context, findings):
         return None
     return at_most
 
@@ -465,17 +470,17 @@ def _reasons(findings: Sequence[Finding], members: Iterable[MemberHealth]) -> tu
     return tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level)))
 
 
-def _was_healthy(state: ClusterState) -> RangeNs | None:
+def _last_healthy_period(state: ClusterState) -> RangeNs | None:
     health = state.health
     if health.level is Health.HEALTHY:
         return health.since_ns or state.now_ns, state.now_ns
     return health.was_healthy_ns
 
 
-def _do_links_fail(facts: RuleContext, findings: Sequence[Finding]) -> bool:
-    present = {node for node, member in facts.members.items() if not member.is_lost}
-    lost_count = len(facts.members) - len(present)
-    if any(facts.evidence.missing_links(node) > lost_count for node in present):
+def _has_failing_links(context: RuleContext, findings: Sequence[Finding]) -> bool:
+    present = {node for node, member in context.members.items() if not member.is_lost}
+    lost_count = len(context.members) - len(present)
+    if any(context.evidence.missing_links(node) > lost_count for node in present):
         return True
 
     problems = (finding for finding in findings if finding.level is not Health.HEALTHY)
@@ -502,8 +507,8 @@ def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Findi
         # Don't reset the timer for a slightly late report: there would be no timeline row to explain the reset.
         healthy_ns = state.health.was_healthy_ns
         if healthy_ns and state.now_ns - healthy_ns[1] < STALE_AFTER_NS:
-            had_trouble = any(span.last_ns >= healthy_ns[1] for span in state.recent_findings)
-            since_ns = None if had_trouble else healthy_ns[0]
+            had_findings = any(span.last_ns >= healthy_ns[1] for span in state.recent_findings)
+            since_ns = None if had_findings else healthy_ns[0]
         outage_end_ns = state.outages[-1].ended_ns if state.outages else None
         return max(since_ns or state.now_ns, outage_end_ns or 0)
 
@@ -535,14 +540,14 @@ def _leader_events(
         return
 
     body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
-    if old is not None and _is_hearsay(after, old, new):
+    if old is not None and _is_leader_unconfirmed(after, old, new):
         yield inferred("leader_change", new.leader, body, observation, before=None)
     else:
         event = inferred("leader_change", new.leader, body, observation, before=previous)
         yield replace(event, after_ns=_elected_after_ns(before, new, observation.observer, began_ns))
 
 
-def _is_hearsay(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+def _is_leader_unconfirmed(state: ClusterState, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the new leader is known only from members that may have been partitioned.
 
     If so, the election may have happened much earlier.

@@ -52,22 +52,22 @@ _UNWATCHED: Final = Summary(
 )
 
 
-def sum_up(facts: RuleContext, findings: Sequence[Finding], votes: Votes, tolerance: int | None) -> Summary:
+def summarize_health(context: RuleContext, findings: Sequence[Finding], votes: Votes, tolerance: int | None) -> Summary:
     """Return the health level of the cluster, with its headline and detail.
 
     Args:
-        facts: The context passed to the rules.
+        context: The context passed to the rules.
         findings: The results of `Rule.merge`, most important first.
         votes: The remaining, total and required vote counts.
         tolerance: The number of additional voter failures that the cluster can tolerate, or None if unknown.
     """
     problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
     if not problems:
-        if facts.state.watches_only_removed:
+        if context.state.watches_only_removed:
             return _UNWATCHED
-        summary = _without_problem(facts, tolerance)
-        doubt = tunnel_doubt(facts.state.active_observers)
-        return summary._replace(detail=f"{summary.detail} {doubt}".rstrip())
+        summary = _without_problem(context, tolerance)
+        warning = tunnel_warning(context.state.active_observers)
+        return summary._replace(detail=f"{summary.detail} {warning}".rstrip())
 
     first, *others = problems
     rule = RULES[first.cause]
@@ -75,16 +75,16 @@ def sum_up(facts: RuleContext, findings: Sequence[Finding], votes: Votes, tolera
     if first.level is Health.CRITICAL:
         is_about_writes = rule.scope is Scope.EFFECT or rule.mentions_writes
         texts = [first.text]
-        if not is_about_writes and facts.writes.writes not in (Writes.WORKING, Writes.IDLE):
-            texts.append(facts.writes.text)
+        if not is_about_writes and context.writes.writes not in (Writes.WORKING, Writes.IDLE):
+            texts.append(context.writes.text)
         return Summary(first.level, first.headline, " ".join([*causes, *texts]))
 
-    writes = first.text if rule.scope is Scope.EFFECT else _writes_text(facts, tolerance)
-    if tolerance is None and is_quorum_at_risk(votes, facts.members.values(), facts.writes.writes):
-        what = "writes" if facts.writes.writes is Writes.IDLE else "them"
+    writes = first.text if rule.scope is Scope.EFFECT else _writes_text(context, tolerance)
+    if tolerance is None and is_quorum_at_risk(votes, context.members.values(), context.writes.writes):
+        what = "writes" if context.writes.writes is Writes.IDLE else "them"
         writes += f" One more failure may stop {what}."
-    news = _news_of_silence(facts, first) if first.cause == "silent" else ()
-    return Summary(first.level, first.headline, " ".join([*news, *causes, writes]))
+    details = _unresponsive_details(context, first) if first.cause == "silent" else ()
+    return Summary(first.level, first.headline, " ".join([*details, *causes, writes]))
 
 
 def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], writes: Writes) -> bool:
@@ -101,14 +101,14 @@ def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], wr
     return votes.left <= votes.quorum and any(member.silence for member in members)
 
 
-def _news_of_silence(facts: RuleContext, silent: Finding) -> Iterator[str]:
+def _unresponsive_details(context: RuleContext, silent: Finding) -> Iterator[str]:
     """Yield details about unresponsive nodes: whether their gateways respond, and which node took over as leader."""
-    silences = (facts.members[node].silence for node in silent.nodes)
+    silences = (context.members[node].silence for node in silent.nodes)
     if all(silence is not None and silence.error for silence in silences):
         yield "Their gateways answer." if len(silent.nodes) > 1 else "Its gateway answers."
 
-    leader = facts.leadership.leader
-    former = next((span for span in reversed(facts.state.leaderships) if span.leader != leader), None)
+    leader = context.leadership.leader
+    former = next((span for span in reversed(context.state.leaderships) if span.leader != leader), None)
     if not leader or former is None:
         return
     led_until_silence = (former.until_ns or 0) >= (silent.since_ns or 0)
@@ -121,13 +121,13 @@ def _adds_to(finding: Finding, first: Finding) -> bool:
     return RULES[finding.cause].scope is not Scope.EFFECT and not is_counted
 
 
-def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
+def tunnel_warning(observers: Iterable[ObserverState]) -> str:
     """Return a warning that lists the observers whose tunnel or forwarded port may be down, or "" if there are none."""
     nodes = sorted_names({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
     return f"The tunnel or forwarded port to {members_text(nodes)} may have ended." if nodes else ""
 
 
-def sum_up_connections(state: ClusterState) -> ClusterHealth:
+def summarize_connections(state: ClusterState) -> ClusterHealth:
     """Return the health status to show before any member is known, with connection errors as its detail."""
     if state.watches_only_removed:
         return ClusterHealth(headline=_UNWATCHED.headline, detail=_UNWATCHED.detail)
@@ -182,55 +182,55 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | N
 
     cause = health.findings[0].cause
     faults = (fault for incident in state.open_incidents for fault in incident.faults)
-    lasting = [fault for fault in faults if fault.until_ns is None]
+    ongoing = [fault for fault in faults if fault.until_ns is None]
     if cause in {"silent", "silent_quorum"}:
         # Both headlines refer to the same nodes, so keep the timer running when one replaces the other.
-        return max((fault.since_ns for fault in lasting if fault.cause == "silent"), default=health.since_ns)
-    return min((fault.since_ns for fault in lasting if fault.cause == cause), default=health.since_ns)
+        return max((fault.since_ns for fault in ongoing if fault.cause == "silent"), default=health.since_ns)
+    return min((fault.since_ns for fault in ongoing if fault.cause == cause), default=health.since_ns)
 
 
 def unresolved_alarm(state: ClusterState) -> Incident | None:
     """Return the open critical incident if all members have stopped reporting, or None otherwise."""
     for incident in state.open_incidents:
-        lasting = (span for span in incident.spans if span.is_lasting)
-        if any(span.severity is Severity.CRITICAL or span.cause == "silent_quorum" for span in lasting):
+        ongoing = (span for span in incident.spans if span.is_lasting)
+        if any(span.severity is Severity.CRITICAL or span.cause == "silent_quorum" for span in ongoing):
             return None if state.is_disconnected or Evidence(state).valid_observers else incident
     return None
 
 
-def _writes_text(facts: RuleContext, tolerance: int | None) -> str:
-    text = facts.writes.text
-    if facts.writes.writes is Writes.UNKNOWN:
-        return "An election is in progress." if facts.leadership.exists is False else text
+def _writes_text(context: RuleContext, tolerance: int | None) -> str:
+    text = context.writes.text
+    if context.writes.writes is Writes.UNKNOWN:
+        return "An election is in progress." if context.leadership.exists is False else text
 
-    if any(member.reachability is Reachability.PARTITIONED for member in facts.members.values()):
-        side = [node for node, member in facts.members.items() if member.reachability is Reachability.REACHABLE]
-        has_quorum = len(facts.evidence.voters.intersection(side)) >= facts.evidence.quorum
-        if facts.writes.writes is Writes.WORKING and has_quorum:
+    if any(member.reachability is Reachability.PARTITIONED for member in context.members.values()):
+        side = [node for node, member in context.members.items() if member.reachability is Reachability.REACHABLE]
+        has_quorum = len(context.evidence.voters.intersection(side)) >= context.evidence.quorum
+        if context.writes.writes is Writes.WORKING and has_quorum:
             text = f"Writes work on {members_text(side)}."
 
     if tolerance is None:
         return text
-    if facts.writes.writes is Writes.IDLE:
+    if context.writes.writes is Writes.IDLE:
         failures = plural(tolerance, "failure") if tolerance else "no failure"
         return f"{text} The cluster tolerates {failures}."
     if tolerance:
         return f"{text.removesuffix('.')}, and the cluster tolerates {plural(tolerance, 'failure')}."
-    if facts.evidence.is_half_enough:
+    if context.evidence.is_half_enough:
         return text  # writes would continue after one more failure, but unsafely
-    if any(member.is_lost for member in facts.members.values()):
+    if any(member.is_lost for member in context.members.values()):
         return f"{text} One more failure stops them."
-    conjunction = "and" if facts.writes.writes is Writes.SLOW else "but"
+    conjunction = "and" if context.writes.writes is Writes.SLOW else "but"
     return f"{text.removesuffix('.')}, {conjunction} any failure stops them."
 
 
-def _may_go_on(incident: Incident, facts: RuleContext) -> bool:
+def _may_be_ongoing(incident: Incident, context: RuleContext) -> bool:
     """Return whether an incident may still be ongoing, because the reports needed to check it are missing."""
     spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
-    return not all(RULES[span.cause].is_visible(facts, span.node) for span in spans if span.cause in RULES)
+    return not all(RULES[span.cause].is_visible(context, span.node) for span in spans if span.cause in RULES)
 
 
-def _doubt_about_clients(evidence: Evidence, node: str) -> str:
+def _client_access_warning(evidence: Evidence, node: str) -> str:
     """Return a warning if a member participates in Raft but may not be serving clients, or "" otherwise."""
     observer = evidence.observers.get(node)
     if observer is None or not observer.capabilities.is_own_process:
@@ -249,11 +249,11 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     return f"Waiting for the first status of {node}." if is_awaited else ""
 
 
-def _without_problem(facts: RuleContext, tolerance: int | None) -> Summary:
+def _without_problem(context: RuleContext, tolerance: int | None) -> Summary:
     """Summarize a cluster with no detected problems. It is reported as healthy only on positive evidence."""
-    state = facts.state
-    evidence = facts.evidence
-    leadership = facts.leadership
+    state = context.state
+    evidence = context.evidence
+    leadership = context.leadership
 
     if any(not loss.value.node and not loss.value.is_confirmed for loss in state.data_losses):
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
@@ -261,56 +261,56 @@ def _without_problem(facts: RuleContext, tolerance: int | None) -> Summary:
     if not evidence.valid_observers:
         is_late = any(observer.is_late for observer in state.active_observers)
         text = "The link is slow, so messages arrive late." if is_late else f"No {state.server} is reporting."
-        return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
+        return Summary(Health.UNKNOWN, "Unknown", f"{text} {context.writes.text}")
     if not leadership.exists:
-        return _without_leader(facts)
+        return _without_leader(context)
 
     leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
     unknown_members = [
         member
-        for node, member in facts.members.items()
+        for node, member in context.members.items()
         if member.reachability is not Reachability.REACHABLE and not evidence.has_joined(node, _JOINING_NS)
     ]
     if not unknown_members:
-        doubt = max((_doubt_about_clients(evidence, node) for node in facts.members), default="")
-        if doubt:
-            return Summary(Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}")
+        warning = max((_client_access_warning(evidence, node) for node in context.members), default="")
+        if warning:
+            return Summary(Health.UNKNOWN, "Unknown", f"{leader} {warning} {context.writes.text}")
         for incident in state.open_incidents:
-            if _may_go_on(incident, facts):
+            if _may_be_ongoing(incident, context):
                 text = f"It is unknown whether this is over: {incident.sentence}"
                 return Summary(Health.UNKNOWN, "Unknown", f"{leader} {text}")
         if not evidence.is_partial:
-            if facts.writes.writes is Writes.UNKNOWN:
-                return Summary(Health.UNKNOWN, "Unknown", f"{leader} {facts.writes.text}")
-            return Summary(Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}")
+            if context.writes.writes is Writes.UNKNOWN:
+                return Summary(Health.UNKNOWN, "Unknown", f"{leader} {context.writes.text}")
+            return Summary(Health.HEALTHY, "Healthy", f"{leader} {_writes_text(context, tolerance)}")
 
     headline = "There is a leader" if leadership.leader is None else f"{leadership.leader} is leader"
     sentences = [
         _unknown_members_text(unknown_members, evidence, leadership.term),
-        facts.writes.text,
+        context.writes.text,
         _PARTIAL_LIST if evidence.is_partial else "",
     ]
     detail = " ".join(filter(None, sentences))
     return Summary(Health.UNKNOWN, _in_term(headline, leadership.term), detail, is_partial=True)
 
 
-def _without_leader(facts: RuleContext) -> Summary:
+def _without_leader(context: RuleContext) -> Summary:
     """Summarize a cluster with no known leader. If only one follower is monitored, the headline shows its role."""
-    node, observer = next(iter(facts.evidence.valid_observers.items()))
-    named_leader = facts.evidence.leader_of(node)
-    if facts.writes.writes in (Writes.WORKING, Writes.SLOW):
+    node, observer = next(iter(context.evidence.valid_observers.items()))
+    named_leader = context.evidence.leader_of(node)
+    if context.writes.writes in (Writes.WORKING, Writes.SLOW):
         text = "The reports do not name the leader."  # only a leader can have committed these writes
-    elif facts.leadership.exists is False:
+    elif context.leadership.exists is False:
         text = "An election is in progress."
     elif named_leader:
         text = f"{node} names {named_leader} as leader, but no commit confirms that."
     else:
         text = "No leader is known."
-    detail = f"{text} {facts.writes.text}"
+    detail = f"{text} {context.writes.text}"
 
-    if len(facts.evidence.observers) > 1 or facts.members[node].role is not Role.FOLLOWER:
+    if len(context.evidence.observers) > 1 or context.members[node].role is not Role.FOLLOWER:
         return Summary(Health.UNKNOWN, "Unknown", detail)
-    headline = _in_term(f"{node} is follower", observer.report.present_term)
+    headline = _in_term(f"{node} is follower", observer.report.latest_term)
     return Summary(Health.UNKNOWN, headline, detail, is_partial=True)
 
 
@@ -329,7 +329,7 @@ def _unknown_members_text(members: Sequence[MemberHealth], evidence: Evidence, t
 
     # For followers in the leader's term, the only unknown is whether the leader receives their responses.
     observers = evidence.valid_observers
-    in_term = {node for node, observer in observers.items() if term in (None, observer.report.present_term)}
+    in_term = {node for node, observer in observers.items() if term in (None, observer.report.latest_term)}
     followers = [member.id for member in members if member.role is Role.FOLLOWER and member.id in in_term]
     others = [node for node in nodes if node not in followers]
 

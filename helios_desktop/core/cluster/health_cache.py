@@ -20,18 +20,27 @@ from helios_desktop.core.cluster.state import ClusterState, DirtyLevel, Observer
 from helios_desktop.core.model.health import ClusterHealth, Health, Reason, Writes
 from helios_desktop.core.model.member_report import MemberReport
 
-_FIGURES: Final = {"latency", "uptime", "started_ns", "metrics", "lacking_metrics_ns", "means", "status", "statuses"}
+_ROUTINE_FIELDS: Final = {
+    "latency",
+    "uptime",
+    "started_ns",
+    "metrics",
+    "lacking_metrics_ns",
+    "means",
+    "status",
+    "statuses",
+}
 """Report fields that can change without invalidating the cache.
 
-Statuses are checked separately by `_keeps_pace`. Restarts and peer contacts have their own fields.
+Statuses are checked separately by `_is_routine_status`. Restarts and peer contacts have their own fields.
 """
 
 
 def is_cacheable(state: ClusterState, evidence: Evidence) -> bool:
     """Return whether the latest evaluation can be cached, which requires no problems and no pending timers."""
     health = state.health
-    has_aftermath = state.open_incidents or state.recent_findings or state.changes or state.data_losses
-    if health.findings or has_aftermath or state.writes.slow_ns or health.leader is None:
+    has_recent_problems = state.open_incidents or state.recent_findings or state.changes or state.data_losses
+    if health.findings or has_recent_problems or state.writes.slow_ns or health.leader is None:
         return False
     if state.outages and not state.outages[-1].ended_ns:
         return False
@@ -61,20 +70,22 @@ def _is_routine(state: ClusterState, before: ObserverState, after: ObserverState
     old = before.report
     new = after.report
     fields = zip(MemberReport.__struct_fields__, astuple(old), astuple(new), strict=True)
-    changed_fields = {name for name, was, now in fields if was is not now and name not in _FIGURES and was != now}
+    changed_fields = {
+        name for name, was, now in fields if was is not now and name not in _ROUTINE_FIELDS and was != now
+    }
     if old.members and new.members and old.members.value == new.members.value:
         changed_fields.discard("members")
 
-    if changed_fields or _link(before) != _link(after):
+    if changed_fields or _connection_key(before) != _connection_key(after):
         return False
-    return new.status is old.status or _keeps_pace(state, new)
+    return new.status is old.status or _is_routine_status(state, new)
 
 
-def _link(observer: ObserverState) -> tuple[object, ...]:
+def _connection_key(observer: ObserverState) -> tuple[object, ...]:
     return observer.connection, observer.capabilities, observer.other_cluster, observer.freshness.steady_ns
 
 
-def _keeps_pace(state: ClusterState, report: MemberReport) -> bool:
+def _is_routine_status(state: ClusterState, report: MemberReport) -> bool:
     """Return whether the latest status is routine.
 
     It must match the previous status, except that its indices must advance unless the cluster is idle.
@@ -96,7 +107,7 @@ def _keeps_pace(state: ClusterState, report: MemberReport) -> bool:
     return status.unapplied < MIN_BACKLOG and has_applied_more and is_cluster_committing
 
 
-def stands(state: ClusterState) -> bool:
+def is_valid(state: ClusterState) -> bool:
     """Return whether the cached evaluation is still valid at `state.now_ns`."""
     if state.outdated is DirtyLevel.VERDICT:
         return False
@@ -138,13 +149,13 @@ def carry_forward(state: ClusterState) -> ClusterState:
 def _with_latest_evidence(health: ClusterHealth, evidence: Evidence) -> ClusterHealth:
     contacts = evidence.contacts(health.leader or "")
 
-    def renewed(reason: Reason) -> Reason:
+    def refresh_reason(reason: Reason) -> Reason:
         contact = contacts.get(reason.about)
         observer = evidence.valid_observers.get(reason.about)
         if reason.evidence is None or (contact is not None and reason.evidence == contact.observation):
             return reason
         return replace(reason, evidence=evidence.latest_report if observer is None else observer.report.last_report)
 
-    reasons = {reason.about: renewed(reason) for reason in health.reasons}
+    reasons = {reason.about: refresh_reason(reason) for reason in health.reasons}
     members = {node: replace(member, reason=reasons.get(node)) for node, member in health.members.items()}
     return replace(health, members=members, reasons=tuple(reasons.values()))

@@ -26,57 +26,57 @@ _SIMULATED: Final = "simulated\t"
 
 
 class IdentityCheck(NamedTuple):
-    """Result of `check_cluster`. `reading` has not yet been applied to `state` or `observer`."""
+    """Result of `check_cluster`. `parsed` has not yet been applied to `state` or `observer`."""
 
     state: ClusterState
     observer: ObserverState
-    reading: ParseResult[Any]
+    parsed: ParseResult[Any]
     events: tuple[Event, ...] = ()
 
 
 def check_cluster(
-    state: ClusterState, before: ObserverState, reading: ParseResult[Any], observation: Observation
+    state: ClusterState, before: ObserverState, parsed: ParseResult[Any], observation: Observation
 ) -> IdentityCheck:
     """Discard a report from a different cluster, or switch to that cluster if it has replaced the current one.
 
     Args:
         state: The state before the observation.
         before: The observer of `observation` in that state.
-        reading: The parsed observation.
+        parsed: The parsed observation.
         observation: An observation from a server.
     """
-    if reading.ended_simulation:
-        simulated = {name: _blank(other) for name, other in state.observers.items() if other.is_simulated}
+    if parsed.ended_simulation:
+        simulated = {name: _reset_observer(other) for name, other in state.observers.items() if other.is_simulated}
         state = _forget_cluster(state, simulated)
-        before = _blank(before)
+        before = _reset_observer(before)
 
     # Check every message type: a demo server whose node is down sends an error first.
     events: tuple[Event, ...] = ()
-    is_simulated = reading.frame is not None and bool(reading.frame.type) and reading.frame.simulated
+    is_simulated = parsed.frame is not None and bool(parsed.frame.type) and parsed.frame.simulated
     becomes_simulated = is_simulated and not before.is_simulated
     if becomes_simulated and _was_real(state):
         state = replace(state, mixes_simulation=True)
         events = (inferred("simulation_began", "", OtherCluster(is_simulated=True), observation, before=None),)
 
-    checked = IdentityCheck(state, before, reading, events)
-    is_status_frame = reading.frame is not None and reading.report.status is not before.report.status
-    if reading.report.cluster_id:
-        checked = _by_cluster_id(checked, observation)
+    result = IdentityCheck(state, before, parsed, events)
+    is_status_frame = parsed.frame is not None and parsed.report.status is not before.report.status
+    if parsed.report.cluster_id:
+        result = _by_cluster_id(result, observation)
     elif is_status_frame or becomes_simulated:
-        checked = _by_members(checked, observation, is_simulated=is_simulated)
+        result = _by_members(result, observation, is_simulated=is_simulated)
 
-    if checked.observer.other_cluster is None:
-        return checked
+    if result.observer.other_cluster is None:
+        return result
     report = MemberReport() if before.other_cluster is None else before.report
-    return checked._replace(reading=replace(reading, report=report))
+    return result._replace(parsed=replace(parsed, report=report))
 
 
-def _by_cluster_id(checked: IdentityCheck, observation: Observation) -> IdentityCheck:
+def _by_cluster_id(result: IdentityCheck, observation: Observation) -> IdentityCheck:
     """Check the server's cluster ID against the other servers.
 
     The first cluster to respond wins, since the monitor automatically connects to all of its members.
     """
-    state, before, reading, _events = checked
+    state, before, parsed, _events = result
     cluster_ids = set()
     for observer in state.observers.values():
         if observer.name == before.name or not observer.report.cluster_id:
@@ -85,47 +85,47 @@ def _by_cluster_id(checked: IdentityCheck, observation: Observation) -> Identity
         if awaits_first_status or not observer.freshness.is_stale:
             cluster_ids.add(observer.report.cluster_id)
 
-    if not cluster_ids or reading.report.cluster_id in cluster_ids:
+    if not cluster_ids or parsed.report.cluster_id in cluster_ids:
         other_cluster = None
     else:
-        other_cluster = before.other_cluster or Sourced(reading.report.cluster_id, observation)
-    return checked._replace(observer=_with_other_cluster(before, other_cluster))
+        other_cluster = before.other_cluster or Sourced(parsed.report.cluster_id, observation)
+    return result._replace(observer=_with_other_cluster(before, other_cluster))
 
 
-def _by_members(checked: IdentityCheck, observation: Observation, *, is_simulated: bool) -> IdentityCheck:
-    state, before, reading, events = checked
-    its_members = _listed(reading.report, is_simulated=is_simulated)
+def _by_members(result: IdentityCheck, observation: Observation, *, is_simulated: bool) -> IdentityCheck:
+    state, before, parsed, events = result
+    reported_members = _member_names(parsed.report, is_simulated=is_simulated)
     our_lists = _our_lists(state)
     our_members = frozenset[str]().union(*our_lists.values())
-    if not its_members and reading.report.node not in state.members:
-        return IdentityCheck(state, before, reading, events)  # a missing member list is inconclusive
-    if state.is_removed(before) and reading.report.node == state.last_known_node(before):
-        return IdentityCheck(state, before, reading, events)  # every member it lists may have been replaced
+    if not reported_members and parsed.report.node not in state.members:
+        return IdentityCheck(state, before, parsed, events)  # a missing member list is inconclusive
+    if state.is_removed(before) and parsed.report.node == state.last_known_node(before):
+        return IdentityCheck(state, before, parsed, events)  # every member it lists may have been replaced
     has_other_gateways = any(name != before.name for name in our_lists)
-    is_new_node = is_unconfigured(reading.report) and has_other_gateways and is_simulated == state.is_simulated
-    if is_new_node or not its_members or not our_members or its_members & our_members:
-        return IdentityCheck(state, _with_other_cluster(before, None), reading, events)
+    is_new_node = is_unconfigured(parsed.report) and has_other_gateways and is_simulated == state.is_simulated
+    if is_new_node or not reported_members or not our_members or reported_members & our_members:
+        return IdentityCheck(state, _with_other_cluster(before, None), parsed, events)
 
     # The member lists are disjoint. The group with more gateways wins, with member count as the tiebreaker.
     was_ours = our_lists.pop(before.name, None) is not None
-    its_group = {
-        name: replace(observer, other_cluster=None, report=MemberReport(members=reading.report.members))
+    other_group = {
+        name: replace(observer, other_cluster=None, report=MemberReport(members=parsed.report.members))
         for name, observer in state.observers.items()
         if name != before.name and observer.other_cluster
-        if not its_members.isdisjoint(observer.other_cluster.value.splitlines())
+        if not reported_members.isdisjoint(observer.other_cluster.value.splitlines())
     }
-    if our_lists and (len(its_group) + 1, len(its_members)) <= (len(our_lists), len(our_members)):
-        other = Sourced("\n".join(sorted(its_members)), observation)
+    if our_lists and (len(other_group) + 1, len(reported_members)) <= (len(our_lists), len(our_members)):
+        other = Sourced("\n".join(sorted(reported_members)), observation)
         is_same = before.other_cluster is not None and before.other_cluster.value == other.value
-        return IdentityCheck(state, before if is_same else _with_other_cluster(before, other), reading, events)
+        return IdentityCheck(state, before if is_same else _with_other_cluster(before, other), parsed, events)
 
     # Emit no event at startup, when the response order is arbitrary. `offline_changes.py` detects changes since the
     # previous run.
-    is_news = was_ours or any(has_waited(state, observer) for observer in state.observers.values())
-    if is_news and not is_simulated:
-        members = tuple(member.id for member in reading.report.members.value) if reading.report.members else ()
+    should_report = was_ours or any(has_waited(state, observer) for observer in state.observers.values())
+    if should_report and not is_simulated:
+        members = tuple(member.id for member in parsed.report.members.value) if parsed.report.members else ()
         events = (inferred("unknown_members", "", OtherCluster(members), observation, before=None),)
-    return _switch_cluster(IdentityCheck(state, before, reading, events), our_lists, its_group, observation)
+    return _switch_cluster(IdentityCheck(state, before, parsed, events), our_lists, other_group, observation)
 
 
 def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
@@ -138,13 +138,13 @@ def _our_lists(state: ClusterState) -> dict[str, frozenset[str]]:
         can_be_member = observer.node is None or observer.node in state.members
         if not can_be_member or observer.connection.phase is Phase.CLOSED:
             continue
-        if members := _listed(observer.report, is_simulated=observer.is_simulated):
+        if members := _member_names(observer.report, is_simulated=observer.is_simulated):
             member_lists[name] = members
     return member_lists
 
 
 def _switch_cluster(
-    checked: IdentityCheck,
+    result: IdentityCheck,
     old: Mapping[str, frozenset[str]],
     new: Mapping[str, ObserverState],
     observation: Observation,
@@ -153,20 +153,20 @@ def _switch_cluster(
 
     `old` maps observer names to member lists.
     """
-    state, before, reading, events = checked
+    state, before, parsed, events = result
     changed = dict(new)
     for name, members in old.items():
         other = Sourced("\n".join(sorted(members)), observation)
-        changed[name] = replace(_blank(state.observers[name]), report=MemberReport(), other_cluster=other)
+        changed[name] = replace(_reset_observer(state.observers[name]), report=MemberReport(), other_cluster=other)
 
     # Reset the report, so that the next status is not compared with data from a different cluster.
-    blank = replace(_blank(before), report=MemberReport(), other_cluster=None)
-    report = MemberReport(reading.report.node, members=reading.report.members)
+    blank = replace(_reset_observer(before), report=MemberReport(), other_cluster=None)
+    report = MemberReport(parsed.report.node, members=parsed.report.members)
     state = replace(_forget_cluster(state, changed), leaderships=())  # switching clusters is not a leader change
-    return IdentityCheck(state, blank, replace(reading, report=report), events)
+    return IdentityCheck(state, blank, replace(parsed, report=report), events)
 
 
-def _listed(report: MemberReport, *, is_simulated: bool) -> frozenset[str]:
+def _member_names(report: MemberReport, *, is_simulated: bool) -> frozenset[str]:
     if report.members is None or report.hides_members:
         return frozenset()
     prefix = _SIMULATED if is_simulated else ""
@@ -185,7 +185,7 @@ def _with_other_cluster(observer: ObserverState, other: Sourced[str] | None) -> 
     return observer if other is observer.other_cluster else replace(observer, other_cluster=other)
 
 
-def _blank(observer: ObserverState) -> ObserverState:
+def _reset_observer(observer: ObserverState) -> ObserverState:
     return replace(observer, report=MemberReport(observer.node), freshness=replace(observer.freshness, is_silent=False))
 
 

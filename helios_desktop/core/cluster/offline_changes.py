@@ -129,10 +129,10 @@ def _compare_at_tick(state: ClusterState, seen: LastSeen, observation: Observati
             events += _resets(state, seen, observation)
             seen = replace(seen, term=None)
 
-    lister = _trusted_lister(state) if seen.members else None
-    if lister is not None:
+    list_source = _member_list_source(state) if seen.members else None
+    if list_source is not None:
         for change in _member_changes(state, seen):
-            event = inferred("peer_change", change.peer_id, change, observation, before=lister.report.last_report)
+            event = inferred("peer_change", change.peer_id, change, observation, before=list_source.report.last_report)
             events.append(replace(event, after_ns=seen.at_ns))
         seen = replace(seen, members=())
 
@@ -202,7 +202,7 @@ def has_waited(state: ClusterState, observer: ObserverState) -> bool:
     return state.now_ns - steady_since_ns >= observer.capabilities.status_period_ns
 
 
-def _trusted_lister(state: ClusterState) -> ObserverState | None:
+def _member_list_source(state: ClusterState) -> ObserverState | None:
     """Return an observer whose member list can be trusted, or None.
 
     A follower's list may be outdated, so it is used only after the leader has had time to report.

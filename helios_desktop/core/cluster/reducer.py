@@ -22,11 +22,11 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster import evaluation, health_cache
 from helios_desktop.core.cluster.health.joining import is_waiting_to_join
 from helios_desktop.core.cluster.health.members import after_peer_change
-from helios_desktop.core.cluster.health.monitor_stalls import has_slept, track_lateness
+from helios_desktop.core.cluster.health.monitor_stalls import has_slept, track_stalls
 from helios_desktop.core.cluster.identity import check_cluster
 from helios_desktop.core.cluster.ingest import inferred_events
 from helios_desktop.core.cluster.ingest.connection_stats import (
-    apply_reading,
+    apply_parse_result,
     apply_tick,
     close_connection,
     end_gap,
@@ -38,8 +38,8 @@ from helios_desktop.core.cluster.ingest.connection_stats import (
 )
 from helios_desktop.core.cluster.ingest.counter_samples import sample_reported
 from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
-from helios_desktop.core.cluster.ingest.latency_spikes import end_unreported_rises, track_rises
-from helios_desktop.core.cluster.ingest.sanitize import limit_reading
+from helios_desktop.core.cluster.ingest.latency_spikes import end_unreported_spikes, track_spikes
+from helios_desktop.core.cluster.ingest.sanitize import sanitize_result
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.offline_changes import compare_with_last_run
 from helios_desktop.core.cluster.state import ClusterState, DirtyLevel, ObserverState
@@ -63,7 +63,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.sources.reader import ParseResult
 from helios_desktop.core.sources.readers import READERS
 from helios_protocol.json_codec import DECODE_ERRORS
-from helios_protocol.message_types import PUSHED
+from helios_protocol.message_types import CHANGE_BODIES
 from helios_protocol.messages import MAX_MEMBERS, DecodedFrame, Malformed, PeerChange, ServerError
 
 MAX_OBSERVERS: Final = MAX_MEMBERS + 32
@@ -80,7 +80,7 @@ class _Update(NamedTuple):
     state: ClusterState
     before: ObserverState
     after: ObserverState
-    reading: ParseResult[Any]
+    parsed: ParseResult[Any]
     change: ConnectionChange | None
     observation: Observation
 
@@ -90,9 +90,9 @@ class _Update(NamedTuple):
 
         Our gateway's "cannot resume" error, sent after every restart, is also omitted because the gap event covers it.
         """
-        frame = self.reading.frame
-        is_reply = self.reading.is_resumed is False and frame is not None and type(frame.body) is ServerError
-        return None if is_reply or self.reading.is_repeated else frame
+        frame = self.parsed.frame
+        is_reply = self.parsed.is_resumed is False and frame is not None and type(frame.body) is ServerError
+        return None if is_reply or self.parsed.is_repeated else frame
 
     @property
     def has_new_status(self) -> bool:
@@ -112,7 +112,7 @@ def apply_observation(state: ClusterState, observation: Observation) -> ReducerR
     """
     last_ns = state.now_ns
     is_tick = observation.kind is Kind.TICK
-    state = track_lateness(state, observation.received_ns, is_tick=is_tick)
+    state = track_stalls(state, observation.received_ns, is_tick=is_tick)
     if state.now_ns < last_ns:  # the clock was set back, which changes every age
         state = replace(state, outdated=DirtyLevel.VERDICT)
 
@@ -134,19 +134,19 @@ def apply_observation(state: ClusterState, observation: Observation) -> ReducerR
     state = _evict_observer_if_full(state, observation.observer)
     before = _observer(state, observation.observer, "" if change is None else change.source)
 
-    reading = _read(state, before, observation)
-    reading = limit_reading(before.report, reading)
-    state, before, reading, identity_events = check_cluster(state, before, reading, observation)
-    update = _count(state, before, reading, change, observation)
-    update, rises = _find_rises(update)
+    parsed = _read(state, before, observation)
+    parsed = sanitize_result(before.report, parsed)
+    state, before, parsed, identity_events = check_cluster(state, before, parsed, observation)
+    update = _update_observer(state, before, parsed, change, observation)
+    update, spike_events = _find_spikes(update)
     state, gap_events = _find_gaps(update)
     inferred = _infer_events(update)
     received, completed, missing = _deduplicate(update)
-    state, view_events = _update_view(state, update)
-    state, later_events = compare_with_last_run(state, view_events, observation)
+    state, health_events = _update_health(state, update)
+    state, later_events = compare_with_last_run(state, health_events, observation)
 
-    events = [*identity_events, *received, *gap_events, *inferred, *rises, *completed, *later_events]
-    return _remember(state, events, before.name, missing)
+    events = [*identity_events, *received, *gap_events, *inferred, *spike_events, *completed, *later_events]
+    return _track_events(state, events, before.name, missing)
 
 
 # --- Stages -----------------------------------------------------------------------------------------------------------
@@ -161,23 +161,23 @@ def _read(state: ClusterState, observer: ObserverState, observation: Observation
     return READERS[observer.source].read(observer.memory, observer.report, observation, other_memories)
 
 
-def _count(
+def _update_observer(
     state: ClusterState,
     before: ObserverState,
-    reading: ParseResult[Any],
+    parsed: ParseResult[Any],
     change: ConnectionChange | None,
     observation: Observation,
 ) -> _Update:
     """Apply a parse result to its observer and update the observer's statistics."""
-    after = apply_reading(before, reading, observation)
+    after = apply_parse_result(before, parsed, observation)
     is_other_node = before.report.status is not None and after.node not in (None, before.node)
     if is_other_node and after.capabilities.has_topics:
         after = replace(after, is_balanced=True, commit_sample=None, interval_means={}, latency_levels={})
-    after = sample_reported(before, after, reading.frame, observation.received_ns)
+    after = sample_reported(before, after, parsed.frame, observation.received_ns)
     if change is not None:
         after = _enter_phase(after, change, observation)
 
-    update = _Update(state, before, after, reading, change, observation)
+    update = _Update(state, before, after, parsed, change, observation)
     body = None if update.message is None else update.message.body
     if type(body) is ServerError and not body.node_stopped:
         # Drop the text of long messages: evidence is part of the state, so it ends up in every checkpoint.
@@ -187,26 +187,26 @@ def _count(
     return update
 
 
-def _find_rises(update: _Update) -> tuple[_Update, list[Event]]:
+def _find_spikes(update: _Update) -> tuple[_Update, list[Event]]:
     if update.after.report.latency is update.before.report.latency or update.state.is_removed(update.after):
         return update, []
-    after, events = track_rises(update.after, update.observation)
+    after, events = track_spikes(update.after, update.observation)
     return update._replace(after=after), events
 
 
 def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
     """Store the updated observer, and return the new state with any connection, gap and subscription events."""
-    state, before, after, reading, change, observation = update
+    state, before, after, parsed, change, observation = update
     events = [] if change is None else _connection_events(state, before, change, observation)
     if after.is_late and not before.is_late and not state.is_removed(after):
         events.append(slow_link_event(after, _node_of(state, after), observation))
 
-    gaps, ended_gaps = gaps_after(state, before, after, reading, observation)
+    gaps, ended_gaps = gaps_after(state, before, after, parsed, observation)
     events += [gap_event(gap, _node_of(state, after), observation) for gap in ended_gaps]
     state = replace(state, observers={**state.observers, after.name: after}, gaps=gaps)
 
-    if reading.topics is not None:
-        state, subscription_events = after_subscribe(state, reading.topics, observation)
+    if parsed.topics is not None:
+        state, subscription_events = after_subscribe(state, parsed.topics, observation)
         events += subscription_events
     return state, events
 
@@ -214,7 +214,7 @@ def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
 def _infer_events(update: _Update) -> list[Event]:
     if update.after.report is update.before.report or is_waiting_to_join(update.state, update.after):
         return []
-    is_push = update.message is not None and type(update.message.body) in PUSHED
+    is_push = update.message is not None and type(update.message.body) in CHANGE_BODIES
     return inferred_events.from_report(update.state, update.before, update.after, update.observation, is_push=is_push)
 
 
@@ -238,9 +238,9 @@ def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
     return [merge_duplicate(state, event)], completed, missing
 
 
-def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
+def _update_health(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
     """Re-evaluate health if the observation may have changed it. `state` already contains the updated observer."""
-    old, before, after, reading, _change, observation = update
+    old, before, after, parsed, _change, observation = update
     if not state.has_peer_reports and after.report.reports_on_peers:
         state = replace(state, has_peer_reports=True)
     if update.has_new_status:
@@ -253,7 +253,7 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
         or before.connection.phase is not after.connection.phase
         or before.connection.cause is not after.connection.cause
         or before.is_late != after.is_late
-        or (reading.topics is not None and bool(state.off_spans))
+        or (parsed.topics is not None and bool(state.off_spans))
         or (before.connection.is_catching_up and not after.connection.is_catching_up)
     )
     state = replace(state, outdated=DirtyLevel.VERDICT) if is_due else health_cache.after_message(state, before, after)
@@ -262,8 +262,8 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
     if after.report is not before.report:
         state, events = evaluation.after_report(state, before, after, observation)
     if is_due:
-        state, view_events = evaluation.evaluate_health(state, observation)
-        events += view_events
+        state, health_events = evaluation.evaluate_health(state, observation)
+        events += health_events
 
     if state.members is not old.members:
         state, gap_events = track_removals(state, observation)
@@ -295,10 +295,10 @@ def _remove_observer(state: ClusterState, change: ConnectionChange, observation:
     # Evaluate health before the removal, so that any no-data span starts at this observer's last status.
     observers = {**state.observers, observer.name: _enter_phase(observer, change, observation)}
     state = replace(state, observers=observers, gaps=gaps, outdated=DirtyLevel.VERDICT)
-    state, view_events = evaluation.evaluate_health(state, observation)
+    state, health_events = evaluation.evaluate_health(state, observation)
 
     observers = {name: other for name, other in state.observers.items() if name != observer.name}
-    return replace(state, observers=observers, outdated=DirtyLevel.VERDICT), (*events, *view_events)
+    return replace(state, observers=observers, outdated=DirtyLevel.VERDICT), (*events, *health_events)
 
 
 def _evict_observer_if_full(state: ClusterState, observer: str) -> ClusterState:
@@ -421,7 +421,7 @@ def _connection_events(
     ]
 
 
-def _remember(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
+def _track_events(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
     """Store events that a later report may complete, and update the observer's inferred and confirmed counts."""
     state = remember_events(state, events, missing)
 
@@ -431,7 +431,7 @@ def _remember(state: ClusterState, events: list[Event], observer_name: str, miss
         if event.completes is not None:
             if event.completes.is_derived:
                 confirmed += 1
-        elif event.evidence and type(event.body) in PUSHED:
+        elif event.evidence and type(event.body) in CHANGE_BODIES:
             inferred += 1
 
     if inferred or confirmed:
@@ -450,8 +450,8 @@ def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observati
     """
     if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
         return state, ()
-    judged_state, events = evaluation.evaluate_health(replace(state, now_ns=last_ns), observation)
-    return replace(judged_state, now_ns=state.now_ns), tuple(events)
+    evaluated_state, events = evaluation.evaluate_health(replace(state, now_ns=last_ns), observation)
+    return replace(evaluated_state, now_ns=state.now_ns), tuple(events)
 
 
 def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
@@ -463,8 +463,8 @@ def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
 
     changed_observers: dict[str, ObserverState] = {}
     for name, before in state.observers.items():
-        after, ended_rises = end_unreported_rises(apply_tick(before, now_ns), observation)
-        events += ended_rises
+        after, ended_spikes = end_unreported_spikes(apply_tick(before, now_ns), observation)
+        events += ended_spikes
         if after is before:
             continue
         changed_observers[name] = after
@@ -486,8 +486,8 @@ def _apply_tick(state: ClusterState, observation: Observation) -> ReducerResult:
     if changed_observers:
         state = replace(state, observers={**state.observers, **changed_observers})
     state, gap_events = track_removals(state, observation)
-    state, view_events = evaluation.evaluate_health(state, observation)
-    return state, (*events, *gap_events, *view_events)
+    state, health_events = evaluation.evaluate_health(state, observation)
+    return state, (*events, *gap_events, *health_events)
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:

@@ -254,7 +254,7 @@ class IntervalMean(Struct, frozen=True, gc=False):
     called_ns: EpochNs = 0
 
 
-class LatencyLevel(Struct, frozen=True, gc=False):
+class LatencyBaseline(Struct, frozen=True, gc=False):
     """Baseline latency of one peer or RPC type, used to detect spikes.
 
     Attributes:
@@ -305,7 +305,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     """Previous commit index sample, used to compute the commit rate."""
     interval_means: Mapping[str, IntervalMean] = MappingProxyType({})
     """Per-interval mean latency for each RPC type that is reported without percentiles."""
-    latency_levels: Mapping[str, LatencyLevel] = MappingProxyType({})
+    latency_levels: Mapping[str, LatencyBaseline] = MappingProxyType({})
     """Baseline latency by RPC type. Unused if the server reports per-follower latency."""
     not_understood: Sourced[str] | None = None
     """Reason why the last unparsable message was rejected, with the truncated message as its source."""

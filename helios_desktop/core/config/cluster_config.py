@@ -66,7 +66,7 @@ class ClusterConfig:
             journal with matching addresses.
         former_addresses: The open cluster's addresses before it was edited, used to find its journal.
         metrics_port: The members' metrics port, or 0 to try the usual ports.
-        past: The demo's seed history, which a monitor applies before connecting, or None.
+        seed_history: The demo's seed history, which a monitor applies before connecting, or None.
         remark: A user-facing notice about how a recording was made, or "" for none.
         is_unattended: Whether no user is present, in which case even a login that has never worked is retried.
         read_credentials: Reloads the credentials from their file or the keyring, returning None if there are none. The
@@ -95,7 +95,7 @@ class ClusterConfig:
     begins_history: bool = field(default=False, compare=False)
     former_addresses: tuple[Address, ...] = field(default=(), compare=False)
     metrics_port: int = 0
-    past: SeedHistory | None = field(default=None, compare=False)
+    seed_history: SeedHistory | None = field(default=None, compare=False)
     remark: str = field(default="", compare=False)
     is_unattended: bool = False
     read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(

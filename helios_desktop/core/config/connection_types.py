@@ -7,9 +7,9 @@ from typing import Final
 
 from helios_desktop.core.sources.address_parser import (
     LinkError,
-    address_in,
     parse_address,
     parse_addresses,
+    parse_link,
     split_addresses,
 )
 from helios_desktop.core.sources.net.address import Address, AddressError
@@ -81,23 +81,23 @@ GATEWAY: Final = ConnectionType(
     has=lambda address: address.is_helios,
     qualify=_as_gateway,
 )
-CHOICES: Final = [GATEWAY]
+CONNECTION_TYPES: Final = [GATEWAY]
 """Registry of connection types. Plugins append their own."""
 
 
-def choice_of(addresses: Sequence[Address]) -> ConnectionType:
+def connection_type_of(addresses: Sequence[Address]) -> ConnectionType:
     """Return the connection type for the given addresses, defaulting to `GATEWAY`.
 
-    If several types match, the last one in `CHOICES` wins.
+    If several types match, the last one in `CONNECTION_TYPES` wins.
     """
-    return next((choice for choice in reversed(CHOICES) if any(map(choice.has, addresses))), GATEWAY)
+    return next((choice for choice in reversed(CONNECTION_TYPES) if any(map(choice.has, addresses))), GATEWAY)
 
 
-def guess_choice(text: str, chosen: ConnectionType) -> ConnectionType:
+def guess_connection_type(text: str, chosen: ConnectionType) -> ConnectionType:
     """Infer the connection type from the first address in `text`, or keep `chosen` if it is ambiguous or invalid."""
     first = next(iter(_parts(text)), "")
     try:
-        found = choice_of([parse_address(first)])
+        found = connection_type_of([parse_address(first)])
     except AddressError:
         return chosen
     if found is not GATEWAY or text.lstrip().lower().startswith(("ws://", "wss://", "helios://")):
@@ -108,5 +108,5 @@ def guess_choice(text: str, chosen: ConnectionType) -> ConnectionType:
 def _parts(text: str) -> tuple[str, ...]:
     """Split the input into addresses, or extract the address if the input is a link."""
     with suppress(LinkError):
-        return (address_in(text),)
+        return (parse_link(text),)
     return split_addresses(text)

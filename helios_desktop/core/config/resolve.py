@@ -186,7 +186,7 @@ async def resolve_cluster(
         allows_plain_text=allows_plain_text,
         metrics_port=source.metrics_port or saved.metrics_port,
         is_unattended=is_unattended,
-        read_credentials=partial(_read_again, source, find_credentials) if can_secrets_change else None,
+        read_credentials=partial(_reload_credentials, source, find_credentials) if can_secrets_change else None,
     )
     if config.unapproved:
         raise ApprovalNeededError(config)
@@ -227,7 +227,9 @@ async def _find_credentials(
     return replace(credentials, scope=credentials.scope.with_options(options))
 
 
-async def _read_again(source: SourceOptions, find: Callable[[], Awaitable[Credentials | None]]) -> Credentials | None:
+async def _reload_credentials(
+    source: SourceOptions, find: Callable[[], Awaitable[Credentials | None]]
+) -> Credentials | None:
     with suppress(ResolveError, OSError):
         # A pipe can be read only once.
         if all(path is None or path.is_file() for path in (source.password_file, source.token_file)):

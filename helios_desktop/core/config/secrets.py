@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 KINDS: Final[tuple[SecretKind, ...]] = ("password", "token", "scope")
 SERVICE: Final = "helios-desktop"
-REAL_KEYRINGS: Final = frozenset(
+SECURE_KEYRINGS: Final = frozenset(
     {
         "keyring.backends.SecretService.Keyring",
         "keyring.backends.libsecret.Keyring",
@@ -107,7 +107,7 @@ def find_keyring() -> Keyring | None:
     # A chained backend writes to its first member, which may not encrypt.
     candidates: list[Any] = list(selected.backends) if isinstance(selected, ChainerBackend) else [selected]
     for candidate in candidates:
-        if f"{type(candidate).__module__}.{type(candidate).__qualname__}" in REAL_KEYRINGS:
+        if f"{type(candidate).__module__}.{type(candidate).__qualname__}" in SECURE_KEYRINGS:
             found: Keyring = candidate
             return found
     return None

@@ -80,7 +80,7 @@ def example_text(root: type[Struct], introduction: str) -> str:
         lines += ["", *_comment(section.about), f"[{section.name}]"]
         for setting in section.settings:
             unit = f", {setting.unit}" if setting.unit else ""
-            lines += ["", *_comment(f"{setting.title}{unit}: {setting.wanted}."), *_comment(setting.about)]
+            lines += ["", *_comment(f"{setting.title}{unit}: {setting.valid_values}."), *_comment(setting.about)]
             lines += [f"# {line}" for line in setting.as_lines()]
     return "\n".join(lines) + "\n"
 
@@ -133,7 +133,7 @@ def _problem(path: tuple[str, ...], text: str, root: type[Struct]) -> ConfigProb
     else:
         for setting in section.settings:
             if setting.path == path[: len(setting.path)]:
-                return ConfigProblem(line_of(text, path), f"“{'.'.join(path[1:])}” must be {setting.wanted}.")
+                return ConfigProblem(line_of(text, path), f"“{'.'.join(path[1:])}” must be {setting.valid_values}.")
         if len(path) == 1:
             return ConfigProblem(line_of(text, path), f"“{path[0]}” must be a table, like [{path[0]}].")
         unknown = path[:2]

@@ -62,7 +62,7 @@ class Setting(Struct, frozen=True):
         return [f"{self.path[-1]} = {msgspec.json.encode(self.as_toml(self.default)).decode()}"]
 
     @property
-    def wanted(self) -> str:
+    def valid_values(self) -> str:
         """A description of the valid values, such as “a whole number from 1 to 3650”."""
         if self.example and isinstance(self.type, inspect.StrType):
             return f"a string like {self.example}"

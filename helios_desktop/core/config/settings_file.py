@@ -67,7 +67,7 @@ class SettingsFile:
         """
         setting = settings_of(Settings)[path]
         if not is_valid(path, setting.as_toml(value), Settings):
-            raise SettingsError(f"The value must be {setting.wanted}.")
+            raise SettingsError(f"The value must be {setting.valid_values}.")
         with file_lock(self.path, self._error):
             try:
                 changed = with_setting(
@@ -79,7 +79,7 @@ class SettingsFile:
                 raise self._error(str(error), "Fix it in an editor.") from None
             write_atomically(self.path, changed.encode())
 
-    def begin(self) -> None:
+    def ensure_exists(self) -> None:
         """Create the file from a commented template if it does not exist, so that an editor can open it.
 
         Raises:

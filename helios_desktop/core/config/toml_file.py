@@ -244,7 +244,7 @@ def without_table(text: str, section: str, name: str) -> str:
     if names:
         parent.value.body[:] = [entries[other] for other in names]
         document.body.append(parent_entry)
-    return _with_line_ends(document.as_string(), text)
+    return _with_line_endings(document.as_string(), text)
 
 
 def _edited(text: str, path: Sequence[str], changes: Mapping[str, object]) -> str:
@@ -272,7 +272,7 @@ def _edited(text: str, path: Sequence[str], changes: Mapping[str, object]) -> st
                 _add(table, key, value)
             else:
                 table[key] = value
-        changed = _with_line_ends(document.as_string(), text)
+        changed = _with_line_endings(document.as_string(), text)
     except TOMLKitError as error:
         raise EditError(str(error)) from None
     if parse(changed) != wanted:
@@ -320,7 +320,7 @@ def _table(data: dict[str, Any], path: Sequence[str]) -> dict[str, Any]:
     return data
 
 
-def _with_line_ends(changed: str, text: str) -> str:
+def _with_line_endings(changed: str, text: str) -> str:
     """Convert `changed` to the line endings used in the original `text`."""
     # WORKAROUND(tomlkit 0.15): new lines end without a carriage return.
     # Remove this function when they use their document's line endings.

@@ -18,9 +18,9 @@ from helios_protocol.timestamps import NS, EpochNs
 
 BYTE_ORDER_MARK: Final = "\ufeff"
 """Prefix for CSV files, which Excel needs in order to detect UTF-8."""
-_SIGNS: Final = "-=+@\uff1d\uff0b\uff0d\uff20"
+_FORMULA_PREFIXES: Final = "-=+@\uff1d\uff0b\uff0d\uff20"
 """Characters that start a formula, including the four full-width forms that Excel accepts (OWASP)."""
-_FORMULA: Final = f'(?=[ "]*[{_SIGNS}])'
+_FORMULA: Final = f'(?=[ "]*[{_FORMULA_PREFIXES}])'
 _FORMULA_STARTS: Final = {
     delimiter: re.compile(rf"\A(?=[\t\r\n])|(?:\A|[{others}|\r\n]){_FORMULA}")
     for delimiter, others in {",": ";\t", "\t": ";,"}.items()
@@ -30,7 +30,7 @@ _FORMULA_STARTS: Final = {
 They also match after other delimiters, because a spreadsheet that splits on those ignores the cell quoting.
 """
 _SEPARATOR_IN_JSON: Final = re.compile(f"[;|]{_FORMULA}")
-_CONVERTED: Final = re.compile(
+_COERCIBLE: Final = re.compile(
     r"(?!(?:0|[1-9]\d{0,10})\Z)\d+(?:[.,:/-]\d+){0,2}(?:e[+-]?\d+)?", re.IGNORECASE | re.ASCII
 )
 """Pattern for names that a spreadsheet would coerce to a date or number, such as 1-2, 0012, 12e3 or 16 digits."""
@@ -133,7 +133,7 @@ def _safe_cell(text: str, delimiter: str) -> str:
 
 
 def _as_text(name: str) -> str:
-    return f"'{name}" if _CONVERTED.fullmatch(name) else name
+    return f"'{name}" if _COERCIBLE.fullmatch(name) else name
 
 
 def _as_json(value: object) -> str:

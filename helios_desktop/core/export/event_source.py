@@ -74,7 +74,7 @@ class EventSource:
         cluster: Cluster name, or "" to use the name stored in the file.
         addresses: Gateway addresses, or empty to use the addresses stored in the file.
         dropped: Number of older events evicted from memory without being saved.
-        kept: Timeline cache to reuse across `open` calls, or None to rebuild the timeline each time.
+        cache: Timeline cache to reuse across `open` calls, or None to rebuild the timeline each time.
     """
 
     path: Path | None
@@ -82,7 +82,7 @@ class EventSource:
     cluster: str = ""
     addresses: tuple[str, ...] = ()
     dropped: int = 0
-    kept: TimelineCache | None = None
+    cache: TimelineCache | None = None
 
     @contextmanager
     def open(self, query: Query) -> Iterator["SourceReader"]:
@@ -95,7 +95,7 @@ class EventSource:
             RecordingError: The file cannot be read.
             PatternError: The query's regular expression is invalid or too slow.
         """
-        with closing(TimelineCache()) as once, (self.kept or once).use(self) as (reader, timeline):
+        with closing(TimelineCache()) as once, (self.cache or once).use(self) as (reader, timeline):
             yield SourceReader(self, reader, timeline, query)
 
 

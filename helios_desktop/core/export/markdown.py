@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.csv_columns import subjects_of
 from helios_desktop.core.export.event_source import SourceReader
 from helios_desktop.core.export.metadata import ExportMetadata, missing_periods, states_of
-from helios_desktop.core.export.summary import opening_of
+from helios_desktop.core.export.summary import build_summary
 from helios_desktop.core.journal.reader import LAST
 from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.event_filter import EventFilter
@@ -28,10 +28,10 @@ TABLE_HEAD: Final = "| Time | Severity | Node | Event | End | Duration |\n|---|-
 _MAX_GAPS: Final = 20
 _MAX_CELL: Final = 1_000
 _MAX_PARAGRAPH: Final = 4_000
-_GROUPED_AT_ONCE: Final = 50_000
+_GROUP_BATCH_SIZE: Final = 50_000
 """Batch size for grouping rows. A week of periodic messages would not fit in memory."""
 _MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # _ is literal inside a word
-_WORD_OR_SIGN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
+_TOKEN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
 _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
 """Pattern for text that issue trackers and chat apps autolink: URLs, email addresses, mentions and domains."""
 
@@ -40,10 +40,10 @@ def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | N
     """Format the summary, export scope and table header. A `zone` of None means local time."""
     since_ns, last_ns = meta.span_ns or (0, 0)
     until_ns = min(last_ns + 1, reader.query.filter.until_ns or LAST)
-    opening = opening_of(reader.timeline, _end_states(reader, meta), (since_ns, until_ns), zone)
+    summary = build_summary(reader.timeline, _end_states(reader, meta), (since_ns, until_ns), zone)
     blocks = [
-        f"# {_escaped(opening.title)}",
-        *(f"**{label}.** {_escaped(text, _MAX_PARAGRAPH)}" for label, text in opening.paragraphs.items()),
+        f"# {_escaped(summary.title)}",
+        *(f"**{label}.** {_escaped(text, _MAX_PARAGRAPH)}" for label, text in summary.paragraphs.items()),
         "\n".join(_scope_lines(reader, meta, zone)),
         TABLE_HEAD,
     ]
@@ -95,7 +95,7 @@ def markdown_lines(reader: SourceReader, zone: tzinfo | None) -> Iterator[str]:
     Repeated rows share a line. Each line ends with a newline. A `zone` of None is local time.
     """
     rows = (replace(row, nodes=subjects_of(row, event)) for row, event in reader.rows())
-    while batch := list(islice(rows, _GROUPED_AT_ONCE)):
+    while batch := list(islice(rows, _GROUP_BATCH_SIZE)):
         yield from (markdown_line(group.table_row, zone) for group in reversed(group_repeats(batch, zone)))
 
 
@@ -122,9 +122,9 @@ def _query_text(query: Query) -> str:
 
 
 def _escaped(text: str, limit: int = _MAX_CELL) -> str:
-    return _WORD_OR_SIGN.sub(_inactive, sanitize_line(plain_numbers(text), limit))
+    return _TOKEN.sub(_escape_token, sanitize_line(plain_numbers(text), limit))
 
 
-def _inactive(word: re.Match[str]) -> str:
+def _escape_token(word: re.Match[str]) -> str:
     # Use a code span, since some renderers autolink even backslash-escaped text.
     return f"`{word[0]}`" if _LINK.search(word[0]) else _MARKUP.sub(r"\\\g<0>", word[0])

@@ -411,14 +411,14 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     elif _estimates_losses(observer):
         parts.append(f"about {counters.missed_statuses} dropped")
 
-    for count, words in (
+    for count, label in (
         (observer.traffic.malformed, "malformed"),
         (counters.unknown, "of unknown type"),
         (counters.partly_parsed, "partially parsed"),
         (counters.out_of_order, "out of order"),
     ):
         if count:
-            parts.append(f"{count} {words}")
+            parts.append(f"{count} {label}")
     gaps = _count_gaps(observer, state)
     if gaps:
         parts.append(plural(gaps, "gap"))

@@ -20,10 +20,10 @@ from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.metadata import merged_quality
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_charts import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, chart
-from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
+from helios_desktop.core.export.report_checks import checked_curves, summarize_checks
 from helios_desktop.core.export.report_loader import RecordedRange, read_range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
-from helios_desktop.core.export.summary import importance, opening_of, times_without_data
+from helios_desktop.core.export.summary import build_summary, importance, times_without_data
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -65,7 +65,7 @@ STYLE: Final = "report.css"
 _MAX_GROUPED: Final = 10_000
 """Maximum number of rows per kind to load. Above this, loading is too slow and the rows are only counted."""
 _PARTS_PER_WRITE: Final = 100
-_SIGNS: Final = {
+_SYMBOLS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
     "lost": "M3 3L13 13M13 3L3 13",
     "gap": "M3 8H13",
@@ -185,7 +185,7 @@ def _template_values(
         "cluster": manifest.cluster or source.stem,
         "environment": "DEMO" if is_simulated else manifest.environment,
         "tint": summary.end.health.level.value if is_open else "",
-        "opening": opening_of(timeline, states, span, clock.zone, about),
+        "opening": build_summary(timeline, states, span, clock.zone, about),
         "noun": summary.end.noun,
         "server": summary.end.server,
         "is_about_one": only_incident is not None,
@@ -196,11 +196,11 @@ def _template_values(
         "overview": chart(summary, overview_curves[0], clock, None, periods) if overview_curves else None,
         "appendix_chart": chart(summary, appendix_curves, clock, descriptions[0], periods) if appendix_keys else None,
         "names": short_names(node for session in sessions for node in session.end.members),
-        "lines": [(row, _sign(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
+        "lines": [(row, _symbol(row), row.end_text(partial(clock.time, digits=0))) for row in lines],
         "has_later_ends": any((row.end_ns or 0) > span[1] for row in lines),
         "more_lines": more_lines,
         "source": _source_text(summary),
-        "checked": what_was_checked(summary, check_curves),
+        "checked": summarize_checks(summary, check_curves),
         "blind_spot": summary.end.health.blind_spot,
         "events_note": events_note,
         "rows": rows,
@@ -249,7 +249,7 @@ def _read_rows(timeline: Timeline, event_filter: EventFilter, job: Job) -> tuple
 
     rows: list[tuple[Row, Event | None]] = []
     for row, event in islice(timeline.with_events(Query(kinds, event_filter)), MAX_EVENTS):
-        rows.append((row, None if event is None else _with_quotes(event)))
+        rows.append((row, None if event is None else _with_truncated_evidence(event)))
         job.step()
     return rows, note
 
@@ -299,7 +299,7 @@ def _story(
     return lines, omitted_count + len(groups) - len(lines)
 
 
-def _sign(row: Row) -> str:
+def _symbol(row: Row) -> str:
     if row.incident is not None:
         if row.severity is Severity.CRITICAL:
             return "critical"
@@ -311,15 +311,15 @@ def _sign(row: Row) -> str:
     return "back"
 
 
-def _with_quotes(event: Event) -> Event:
+def _with_truncated_evidence(event: Event) -> Event:
     """Return a copy of the event with its raw messages deduplicated, truncated and stored only in `evidence`."""
-    quotes = dict.fromkeys(map(_shortened, event.evidence or (event.observation,)))
+    quotes = dict.fromkeys(map(_truncated, event.evidence or (event.observation,)))
     return replace(
         event, observation=replace(event.observation, text=""), evidence=tuple(quotes), is_pushed=not event.is_derived
     )
 
 
-def _shortened(observation: Observation) -> Observation:
+def _truncated(observation: Observation) -> Observation:
     """Truncate the observation's text to `MAX_RAW_LENGTH`, noting how much was omitted."""
     excess = len(observation.text) - MAX_RAW_LENGTH
     more = f"… {count_text(excess)} more characters are in the recording." if excess > 0 else ""
@@ -428,7 +428,7 @@ def _template() -> Template:
         count_text=count_text,
         duration_text=duration_text,
         is_derived=is_derived,
-        signs=_SIGNS,
+        signs=_SYMBOLS,
         fits=lambda name: len(name) <= _NAME_LENGTH,
         graph_width=GRAPH_WIDTH,
         graph_height=GRAPH_HEIGHT,

@@ -14,16 +14,16 @@ from typing import Final, NamedTuple
 import numpy as np
 from msgspec import structs
 
-from helios_desktop.core.cluster.history.series import Array, Sampled, SeriesKey
+from helios_desktop.core.cluster.history.series import Array, SeriesKey, SeriesLike
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary
+from helios_desktop.core.graphs.axes import AxisRange, TimeScale, time_ticks
 from helios_desktop.core.graphs.bands import Band, bands
 from helios_desktop.core.graphs.definitions import GraphDefinition, GraphLine, source_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
 from helios_desktop.core.graphs.lanes import LaneData, LaneSegment
 from helios_desktop.core.graphs.periods import GraphPeriod, SeriesSource, senders_of
-from helios_desktop.core.graphs.samples import Samples, usual_value, values_at
-from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, time_ticks
+from helios_desktop.core.graphs.samples import Samples, baseline_value, values_at
 from helios_desktop.core.model.formatting import TimeFormatter, duration_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
@@ -82,7 +82,7 @@ class Bar:
     """A lane segment, or a shaded period behind the graphs.
 
     Attributes:
-        kind: A `PartKind`, "tint", "stop" or "hatch".
+        kind: A `SegmentKind`, "tint", "stop" or "hatch".
         x: The left edge, in percent of the chart's width.
         width: The width, in percent.
         text: The visible label, or "".
@@ -201,7 +201,7 @@ class Curve:
         np.minimum.at(self._low, columns, values)
         np.maximum.at(self._high, columns, values)
 
-    def hold(self, state: Sampled, until_s: float) -> None:
+    def hold(self, state: SeriesLike, until_s: float) -> None:
         """Forward-fill columns with a gauge's or total's value up to `until_s`. Later calls may overwrite them."""
         starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
         is_covered = (starts_s >= state.times_s[0]) & (starts_s < until_s)
@@ -221,13 +221,13 @@ class Curve:
         return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[columns].ravel(), np.empty(0))
 
     def usual(self, unusual: Sequence[RangeS]) -> float | None:
-        """Return the curve's baseline (see `usual_value`), excluding the `unusual` periods."""
+        """Return the curve's baseline (see `baseline_value`), excluding the `unusual` periods."""
         columns = self.columns
         times_s = self.extremes().times_s[::2]
         is_held = np.isfinite(self._held)
         values = np.where(is_held, self._held, self.first)[columns]
         is_connected = self._is_connected[columns] & ~is_held[columns]  # a held value counts only for its column
-        return usual_value(Samples(times_s, values, times_s[~is_connected]), unusual)
+        return baseline_value(Samples(times_s, values, times_s[~is_connected]), unusual)
 
     def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False, within: RangeS = (0, math.inf)) -> str:
         """Return SVG path data with x from 0 to `GRAPH_WIDTH`, or "" if there are no samples.

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.health.writes import evaluate_writes
 from helios_desktop.core.cluster.history.roles import role_intervals
 from helios_desktop.core.cluster.rules.catalog import GRAPHS, rules_for
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.rule import takes_part
+from helios_desktop.core.cluster.rules.rule import is_participating
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_charts import Curves
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
@@ -35,7 +35,7 @@ _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
 
 
-class Measured(NamedTuple):
+class MeasurementSummary(NamedTuple):
     """The worst value of a graph, formatted for the report.
 
     Attributes:
@@ -73,7 +73,7 @@ class RangeChecks:
     """
 
     findings: Sequence[tuple[str, str]]
-    measured: Sequence[Measured]
+    measured: Sequence[MeasurementSummary]
     unchecked: Sequence[str]
     lines: Sequence[str]
 
@@ -89,7 +89,7 @@ def checked_curves(span: RangeNs, source: str) -> list[Curves]:
     return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 
 
-def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> RangeChecks | None:
+def summarize_checks(summary: RangeSummary, curves: Sequence[Curves]) -> RangeChecks | None:
     """Return the report section that lists what was and was not checked in a time range without incidents.
 
     Args:
@@ -102,7 +102,7 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> RangeCh
     if summary.incidents or not any(session.end.members for session in summary.sessions):
         return None
 
-    measurements: dict[str, Measured] = {}
+    measurements: dict[str, MeasurementSummary] = {}
     missing_titles = []
     for graph in curves:
         key = graph.keys[0]
@@ -156,7 +156,7 @@ def _overlap_ns(session: RecordedPart, since_ns: int, until_ns: int | None) -> i
     return max(0, min(until_ns or session.until_ns, session.until_ns) - max(since_ns, session.since_ns))
 
 
-def _blind_ns(summary: RangeSummary) -> list[int]:
+def _no_data_ns(summary: RangeSummary) -> list[int]:
     lengths_ns = (
         _overlap_ns(session, span.since_ns, span.until_ns)
         for session in summary.sessions
@@ -166,11 +166,11 @@ def _blind_ns(summary: RangeSummary) -> list[int]:
 
 
 def _gaps_ns(summary: RangeSummary) -> list[int]:
-    return [gap.until_ns - gap.since_ns for gap in summary.missing] + _blind_ns(summary)
+    return [gap.until_ns - gap.since_ns for gap in summary.missing] + _no_data_ns(summary)
 
 
 def _observed_ns(summary: RangeSummary) -> int:
-    return sum(session.until_ns - session.since_ns for session in summary.sessions) - sum(_blind_ns(summary))
+    return sum(session.until_ns - session.since_ns for session in summary.sessions) - sum(_no_data_ns(summary))
 
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
@@ -215,9 +215,9 @@ def _members_text(summary: RangeSummary) -> str:
     if unseen_nodes := [node for node in nodes if not known_ns[node]]:
         sentences.append(f"It is unknown whether {members_text(unseen_nodes)} took part.")
 
-    watched_nodes = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
-    if unwatched_nodes := [node for node in seen_nodes if node not in watched_nodes]:
-        sentences.append(f"Only the others reported on {members_text(unwatched_nodes)}.")
+    monitored_nodes = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
+    if unmonitored_nodes := [node for node in seen_nodes if node not in monitored_nodes]:
+        sentences.append(f"Only the others reported on {members_text(unmonitored_nodes)}.")
     return " ".join(sentences)
 
 
@@ -241,8 +241,8 @@ def _leader_text(summary: RangeSummary) -> str:
         text = f"The leader was {leaders[0]}, elected during this period."
     else:
         # Only an unchanged term rules out an election between two reports.
-        ends_blind = any(span.until_ns is None for span in summary.end.blind_spans)
-        is_proved = not (unknown_ns or ends_blind) and spans[0].term is not None
+        ends_without_data = any(span.until_ns is None for span in summary.end.blind_spans)
+        is_proved = not (unknown_ns or ends_without_data) and spans[0].term is not None
         text = f"The leader was {leaders[0]}{', and there was no election' if is_proved else ''}."
     return f"{text} For {age_text(unknown_ns)}, the leader is unknown." if unknown_ns else text
 
@@ -265,7 +265,7 @@ def _writes_text(summary: RangeSummary) -> str:
 # --- Measurements and rules -------------------------------------------------------------------------------------------
 
 
-def _worst(curves: Curves, state: ClusterState) -> Measured | None:
+def _worst(curves: Curves, state: ClusterState) -> MeasurementSummary | None:
     graph = next(curves.graphs(state), None)
     if graph is None:
         return None
@@ -284,7 +284,7 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
     worst_curve = next(curve for line, curve in lines if line.name in names)
     usual = worst_curve.usual(unusual=())
 
-    return Measured(
+    return MeasurementSummary(
         title=definition.title,
         worst=definition.value_text(worst),
         word="lowest" if definition.is_low_bad else "peak",
@@ -297,7 +297,7 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
     )
 
 
-def _limits_text(measured: Sequence[Measured]) -> str:
+def _limits_text(measured: Sequence[MeasurementSummary]) -> str:
     limited_rows = [row for row in measured if row.limit]
     if not limited_rows:
         return ""
@@ -326,7 +326,7 @@ def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: S
 def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
     """Return the (checked, unchecked) labels of rules that have no graph and require special data."""
     all_rules = rules_for(sessions[-1].end.source)
-    rules = [rule for rule in all_rules if rule.can_see is not takes_part and not rule.graphs]
+    rules = [rule for rule in all_rules if rule.can_see is not is_participating and not rule.graphs]
     checked_labels: set[str] = set()
     for facts in _facts_at_ends(sessions):
         for rule in rules:

@@ -117,7 +117,7 @@ def _read_session(reader: JournalReader, part: TimeSlice, span: RangeNs, *, is_l
     begin = slice_start(reader, part, job.step)
     after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
     # If the run continues after the range, its last state is valid until the end of the range.
-    until_ns = span[1] if is_last and not part.is_ended else part.last_ns
+    until_ns = span[1] if is_last and not part.reaches_run_end else part.last_ns
 
     events: list[Event] = []
     incident_filter = EventFilter(types=INCIDENT_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
@@ -129,7 +129,7 @@ def _read_session(reader: JournalReader, part: TimeSlice, span: RangeNs, *, is_l
         if len(events) >= MAX_INCIDENT_EVENTS:
             break
 
-    since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
+    since_ns = max(span[0], begin.state.now_ns) if part.starts_mid_run else part.first_ns
     is_cut = len(events) >= MAX_INCIDENT_EVENTS
     roles = all_roles(reader, part.run, part.first_ns, after.state)
     return RecordedPart(

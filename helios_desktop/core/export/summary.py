@@ -26,7 +26,12 @@ from helios_desktop.core.model.text_utils import as_sentence, capitalized, membe
 from helios_desktop.core.model.times import RangeNs
 from helios_desktop.core.timeline.derived_rows import SHORTEST_GAP_NS
 from helios_desktop.core.timeline.fault_rows import missing_voters
-from helios_desktop.core.timeline.historical_health import UNSEEN_TYPES, doubts, fault_phrases, is_trouble
+from helios_desktop.core.timeline.historical_health import (
+    NO_DATA_TYPES,
+    fault_phrases,
+    health_caveats,
+    is_fault_or_outage,
+)
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.core.timeline.timeline import Timeline
@@ -61,7 +66,7 @@ _NOT_ANALYZED: Final = ExportSummary(
 )
 
 
-def opening_of(
+def build_summary(
     timeline: Timeline,
     states: Sequence[ClusterState],
     span: RangeNs,
@@ -80,37 +85,37 @@ def opening_of(
     if timeline.lacks_events():
         return _NOT_ANALYZED
 
-    account = _Account(timeline, states, span, zone, about)
+    builder = _SummaryBuilder(timeline, states, span, zone, about)
     sentences = {
-        "Impact on writes": account.impact(),
-        "Cause": account.causes(),
-        "At the end": account.ending(),
-        "Notes": account.notes(),
+        "Impact on writes": builder.impact(),
+        "Cause": builder.causes(),
+        "At the end": builder.ending(),
+        "Notes": builder.notes(),
     }
     paragraphs = {label: " ".join(filter(None, texts)) for label, texts in sentences.items()}
-    return ExportSummary(account.title(), {label: text for label, text in paragraphs.items() if text})
+    return ExportSummary(builder.title(), {label: text for label, text in paragraphs.items() if text})
 
 
 def importance(incident: Incident) -> tuple[int, tuple[bool, int], Severity, bool]:
     """Return a sort key that ranks incidents by data loss risk, then worst outage, then severity."""
     weight = max((outage.weight for outage in incident.outages if outage.is_harmful), default=(False, -1))
     was_down = any(fault.is_proved_stop for fault in incident.faults)  # only a notice if detected retrospectively
-    return max(map(_danger, incident.faults)), weight, incident.severity, was_down
+    return max(map(_data_risk, incident.faults)), weight, incident.severity, was_down
 
 
 def times_without_data(periods: Sequence[Row], states: Sequence[ClusterState], span: RangeNs) -> list[RangeNs]:
     """Return the possibly overlapping periods within `span` in which nothing was recorded or no server reported."""
-    gaps = [(row.at_ns, row.until_ns) for row in periods if row.type in UNSEEN_TYPES]
+    gaps = [(row.at_ns, row.until_ns) for row in periods if row.type in NO_DATA_TYPES]
     for state in states:
-        silences = ((blind.since_ns, blind.until_ns or state.now_ns) for blind in state.blind_spans)
+        silences = ((no_data.since_ns, no_data.until_ns or state.now_ns) for no_data in state.blind_spans)
         gaps += ((since_ns, until_ns) for since_ns, until_ns in silences if until_ns - since_ns >= SHORTEST_GAP_NS)
 
     overlaps = ((max(since_ns, span[0]), min(until_ns, span[1])) for since_ns, until_ns in gaps)
     return sorted({(since_ns, until_ns) for since_ns, until_ns in overlaps if until_ns - since_ns >= NS})
 
 
-class _Account:
-    """Builder for the sections of an `ExportSummary`. Takes the same arguments as `opening_of`."""
+class _SummaryBuilder:
+    """Builder for the sections of an `ExportSummary`. Takes the same arguments as `build_summary`."""
 
     def __init__(
         self,
@@ -135,7 +140,7 @@ class _Account:
 
         periods = timeline.periods()
         self._gaps = times_without_data(periods, states, span)
-        self._doubts = doubts(periods, self._within)
+        self._doubts = health_caveats(periods, self._within)
         self._notes = [note for note in timeline.notes() if note.text]
 
         times_ns = [*span, *(row.at_ns for row in self._rows), *(row.until_ns for row in self._rows)]
@@ -168,8 +173,8 @@ class _Account:
 
     def _worst_effect(self) -> str:
         main = self._subjects[0]
-        fault = max(main.faults, key=_danger)
-        if _danger(fault):
+        fault = max(main.faults, key=_data_risk)
+        if _data_risk(fault):
             return "Data may have been lost" if fault.is_probable else _DATA_TITLES[fault.cause]
 
         outages = [row.outage for row in self._rows_of(*self._subjects) if row.outage]
@@ -287,8 +292,8 @@ class _Account:
             return ""
 
         effect = "there was no quorum" if outage.is_proved else "there was probably no quorum"
-        troubles = {(fault.cause, fault.is_probable) for fault in incident.faults}
-        if len(troubles) > 1 or len(incident.faults) > len(voters) or incident.cause not in RULES:
+        problems = {(fault.cause, fault.is_probable) for fault in incident.faults}
+        if len(problems) > 1 or len(incident.faults) > len(voters) or incident.cause not in RULES:
             return f"{_faults_text(incident)} {capitalized(effect)} without {members_text(voters)}."
 
         first_part, *_later_parts = parts_of(incident.faults)
@@ -300,16 +305,16 @@ class _Account:
 
     def ending(self) -> Iterator[str]:
         last_gap = next((gap for gap in self._gaps if gap[1] + NS >= self._end_ns), None)
-        troubles = list(filter(is_trouble, self._rows))
-        if open_rows := list(filter(self._is_unresolved, troubles)):
+        problems = list(filter(is_fault_or_outage, self._rows))
+        if open_rows := list(filter(self._is_unresolved, problems)):
             when = "when the data ended, at" if last_gap else "at"
             yield f"Not resolved {when} {self._time(last_gap[0] if last_gap else self._end_ns)}."
             yield from self._unresolved(open_rows)
             return
 
         health = self._end.health
-        ends_ns = [row.end_ns for row in troubles if row.end_ns and row.at_ns < self._end_ns]
-        is_end_missing = any(row.is_end_unknown for row in troubles)
+        ends_ns = [row.end_ns for row in problems if row.end_ns and row.at_ns < self._end_ns]
+        is_end_missing = any(row.is_end_unknown for row in problems)
         over_ns = None if is_end_missing else max(ends_ns, default=None)
         if last_gap:
             yield f"Unknown: there is no data after {self._time(last_gap[0])}."
@@ -326,7 +331,7 @@ class _Account:
 
         if is_end_missing:
             yield "The end of an incident was not recorded."
-        if any(row.fault.ending is EndReason.EXPIRED for row in troubles if row.fault):
+        if any(row.fault.ending is EndReason.EXPIRED for row in problems if row.fault):
             yield "The damage cannot be undone."
 
     def _is_unresolved(self, row: Row) -> bool:
@@ -365,7 +370,7 @@ class _Account:
         yield " · ".join(texts)
 
 
-def _danger(fault: Fault) -> int:
+def _data_risk(fault: Fault) -> int:
     """Rank a fault's risk to data integrity, or return 0 for none. Data loss on a single member is recoverable."""
     is_about_data = fault.cause in _DATA_TITLES and not (fault.cause == "data_lost" and fault.node)
     return len(_DATA_TITLES) - list(_DATA_TITLES).index(fault.cause) if is_about_data else 0

@@ -64,16 +64,16 @@ def _bands_of(period: GraphPeriod) -> Iterator[Band]:
     first_ns = period.since_ns
     last_ns = period.until_ns
     off = off_spans(state, Topic.STATUS)
-    for blind in state.blind_spans:
-        since_ns = max(blind.since_ns, first_ns)
-        end_ns = min(blind.until_ns or last_ns, last_ns)
+    for no_data in state.blind_spans:
+        since_ns = max(no_data.since_ns, first_ns)
+        end_ns = min(no_data.until_ns or last_ns, last_ns)
         # Other graphs still have data while only the status topic is off. Allow time for it to stop and resume.
         for gap in off:
             if gap.since_ns < end_ns and since_ns < (gap.until_ns or last_ns):
                 if gap.since_ns - since_ns > STALE_AFTER_NS:
                     yield Band(since_ns, gap.since_ns)
                 since_ns = gap.until_ns or last_ns
-        if since_ns <= max(blind.since_ns, first_ns) or end_ns - since_ns > STALE_AFTER_NS:
+        if since_ns <= max(no_data.since_ns, first_ns) or end_ns - since_ns > STALE_AFTER_NS:
             yield Band(since_ns, end_ns)
     is_stopped = state.health.writes is Writes.STOPPED
     yield from (_outage_band(outage, first_ns, last_ns, is_stopped) for outage in state.outages)

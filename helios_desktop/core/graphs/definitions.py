@@ -15,34 +15,34 @@ from helios_desktop.core.cluster.history.series import (
     METRIC_KINDS,
     RANGE_STATS,
     ROUND_TRIP_VALID_S,
-    Sampled,
     SeriesKey,
     SeriesKind,
+    SeriesLike,
     is_heartbeat,
     metric_kind,
     range_rpcs,
 )
 from helios_desktop.core.cluster.history.trends import catch_up_s
-from helios_desktop.core.cluster.ingest.staleness import present_metrics
+from helios_desktop.core.cluster.ingest.staleness import current_metrics
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.axes import AxisRange, axis_range
 from helios_desktop.core.graphs.samples import FRESH_S, Array, value_at
-from helios_desktop.core.graphs.time_axis import AxisRange, axis_range
 from helios_desktop.core.model.event import sanitize_line
 from helios_desktop.core.model.formatting import (
     age_text,
     amount_text,
     bytes_text,
     latency_text,
+    precise_number_text,
     rate_text,
-    sent_number_text,
     share_text,
     short_count_text,
     two_digits,
 )
 from helios_desktop.core.model.member_report import Role
 from helios_protocol.messages import MAX_METRICS
-from helios_protocol.sorting import name_order
+from helios_protocol.sorting import natural_sort_key
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
@@ -127,7 +127,7 @@ def _seconds_text(seconds: float | None) -> str:
 LATENCIES: Final = Quantity("ms", latency_text, latency_text)
 RATES: Final = Quantity("/s", rate_text, rate_text)
 COUNTS: Final = Quantity("", amount_text, short_count_text)
-GAUGES: Final = Quantity("", sent_number_text, short_count_text)
+GAUGES: Final = Quantity("", precise_number_text, short_count_text)
 SHARES: Final = Quantity("%", share_text, share_text)
 _SIZES: Final = [
     Quantity(unit, partial(bytes_text, unit=unit), partial(bytes_text, unit=unit)) for unit in ("B", "B/s")
@@ -161,10 +161,10 @@ class GraphDefinition:
         valid_s: Maximum time between samples before a gap is shown. Infinite for event-driven series.
         is_low_bad: Whether an incident's worst value is the minimum rather than the maximum.
         is_estimate: Whether values are estimated from histogram buckets.
-        is_of_followers: Whether only followers have values.
+        is_followers_only: Whether only followers have values.
         metric: Series kind and name, for custom metric graphs.
         is_log: User's choice of logarithmic scale, or None to choose automatically.
-        is_own_threshold: Whether the user set `threshold`, in which case the axis always includes it.
+        has_custom_threshold: Whether the user set `threshold`, in which case the axis always includes it.
     """
 
     key: str
@@ -175,7 +175,7 @@ class GraphDefinition:
     caption: str = ""
     highest: str = ""
     topic: Topic | None = None
-    note: Callable[[Sampled, float], str] = lambda _samples, _at_s: ""
+    note: Callable[[SeriesLike, float], str] = lambda _samples, _at_s: ""
     placeholder: Callable[[ClusterState], str] = lambda state: (
         f"No data yet: a status is due every {_period_text(state)}."
     )
@@ -184,10 +184,10 @@ class GraphDefinition:
     valid_s: float = FRESH_S
     is_low_bad: bool = False
     is_estimate: bool = False
-    is_of_followers: bool = False
+    is_followers_only: bool = False
     metric: SeriesKey | None = None
     is_log: bool | None = None
-    is_own_threshold: bool = False
+    has_custom_threshold: bool = False
 
     @property
     def threshold_text(self) -> str:
@@ -202,7 +202,7 @@ class GraphDefinition:
             usual: The median. A peak far above it leads to a log scale; 0 keeps the scale linear.
         """
         is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
-        if self.is_own_threshold:
+        if self.has_custom_threshold:
             values = np.append(values, self.threshold)
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped, is_log=self.is_log)
 
@@ -241,7 +241,7 @@ def standard_graphs() -> list[GraphDefinition]:
                 else "No data yet: the leader publishes a value twice per minute."
             ),
             valid_s=ROUND_TRIP_VALID_S,
-            is_of_followers=True,
+            is_followers_only=True,
         ),
         GraphDefinition(
             key=COMMIT_RATE,
@@ -267,7 +267,7 @@ def standard_graphs() -> list[GraphDefinition]:
             topic=Topic.STATUS,
             note=_catch_up_text,
             placeholder=lambda _state: "No lag yet: it needs the status of the leader and of each follower.",
-            is_of_followers=True,
+            is_followers_only=True,
         ),
         GraphDefinition(
             key="term",
@@ -362,7 +362,7 @@ def _percentile_graph(rpcs: Sequence[str], statistic: str) -> GraphDefinition:
         topic=Topic.LATENCY,
         placeholder=partial(_latency_placeholder, is_mix=rpcs[0] == ALL_RPCS),
         threshold=SLOW_MS if statistic == "p50" else math.inf,
-        is_of_followers=True,
+        is_followers_only=True,
     )
     if rpcs[0] in ("", ALL_RPCS):
         return graph
@@ -435,7 +435,7 @@ def _by_name(kind: SeriesKind, keys: Collection[SeriesKey], _state: ClusterState
     return [GraphLine(key.name, key) for key in _keys(keys, kind)]
 
 
-def _catch_up_text(lag: Sampled, at_s: float) -> str:
+def _catch_up_text(lag: SeriesLike, at_s: float) -> str:
     sample = value_at(lag, at_s)
     if sample is None or sample[1] <= IN_FLIGHT_LAG:
         return ""
@@ -534,10 +534,10 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
 
     names_and_kinds: set[tuple[str, SeriesKind]] = {(key.name, key.kind) for key in keys if key.kind in METRIC_KINDS}
     for observer in state.observers.values():
-        names_and_kinds.update((name, metric_kind(metric)) for name, metric in present_metrics(state, observer).items())
+        names_and_kinds.update((name, metric_kind(metric)) for name, metric in current_metrics(state, observer).items())
 
     graphs = []
-    for name, kind in sorted(names_and_kinds, key=lambda pair: (name_order(pair[0]), pair)):
+    for name, kind in sorted(names_and_kinds, key=lambda pair: (natural_sort_key(pair[0]), pair)):
         if kind == "counter" and (name, "mean") in names_and_kinds:
             continue
         if metric := metrics.get(name):
@@ -601,7 +601,7 @@ def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
     """Return the sorted keys of the given kinds, with cluster-wide series before per-gateway series."""
     return sorted(
         (key for key in keys if key.kind in kinds),
-        key=lambda key: (name_order(key.observer), key.kind, name_order(key.name), key),
+        key=lambda key: (natural_sort_key(key.observer), key.kind, natural_sort_key(key.name), key),
     )
 
 

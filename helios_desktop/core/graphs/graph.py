@@ -8,10 +8,11 @@ import numpy as np
 import numpy.typing as npt
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
-from helios_desktop.core.cluster.history.trends import SUMMED_UP_S, longest_gap_s
+from helios_desktop.core.cluster.history.series import SeriesKey, SeriesLike
+from helios_desktop.core.cluster.history.trends import MAX_SAMPLE_SPAN_S, longest_gap_s
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.axes import AxisRange, TimeScale
 from helios_desktop.core.graphs.bands import bands_between
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
 from helios_desktop.core.graphs.periods import GraphPeriod, sender_at, senders_of, series_keys
@@ -22,31 +23,30 @@ from helios_desktop.core.graphs.samples import (
     Point,
     Polyline,
     Samples,
+    baseline_state,
+    baseline_value,
     by_sender,
-    evenly_spread,
     joined,
     last_sample,
     median,
     part_of,
     polyline,
     stepped,
+    subsample,
     time_ns,
     times_without_data,
-    usual_state,
-    usual_value,
     valid_part,
     value_at,
     with_holds,
 )
-from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.times import RangeS
-from helios_protocol.sorting import name_order
+from helios_protocol.sorting import natural_sort_key
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
-_POINTER_PX: Final = 4
+_SNAP_DISTANCE_PX: Final = 4
 """Maximum distance at which the cursor snaps to a spike."""
 
 
@@ -62,10 +62,10 @@ class VisibleData(NamedTuple):
         focus_s: Incident or selected range, whose extreme value is shown instead of the latest value.
         pointed_ns: Time under the cursor, if any.
         node: The only member whose lines are shown, or None for all members.
-        blind_ns: Time since which no server has reported, or None if data is arriving.
+        no_data_ns: Time since which no server has reported, or None if data is arriving.
         affected: Members affected by a report's incident. Their lines take precedence for the extreme value.
         placeholder: Returns the message for an empty graph, given the graph, `state` and `now_ns`.
-        unusual: Faults and latency spikes to exclude from baselines (see `usual_value`).
+        unusual: Faults and latency spikes to exclude from baselines (see `baseline_value`).
         card_state: State shown on the node cards, if it is loaded and its time is visible.
     """
 
@@ -77,7 +77,7 @@ class VisibleData(NamedTuple):
     focus_s: RangeS | None = None
     pointed_ns: int | None = None
     node: str | None = None
-    blind_ns: int | None = None
+    no_data_ns: int | None = None
     affected: tuple[str, ...] = ()
     placeholder: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
     unusual: Sequence[RangeS] = ()
@@ -123,16 +123,16 @@ class Trace(NamedTuple):
         points: The downsampled points to draw.
         last: Time (seconds since the epoch) and value of the last sample up to the end of the range.
         has_ended: Whether `last` is no longer a current value.
-        levels: Input for `usual_state`, for gauges, totals and counters.
+        levels: Input for `baseline_state`, for gauges, totals and counters.
     """
 
     line: GraphLine
-    samples: Sampled
+    samples: SeriesLike
     visible: Samples
     points: Polyline
     last: tuple[float, float]
     has_ended: bool
-    levels: Sampled | None
+    levels: SeriesLike | None
 
 
 class LegendRow(NamedTuple):
@@ -315,7 +315,7 @@ class GraphRow:
     def _has_ended(self, line: GraphLine, current: Point | None) -> bool:
         return current is None or self.is_off or is_outdated(self.definition, line, self.data)
 
-    def _samples_by_sender(self, line: GraphLine) -> Mapping[str, Sampled]:
+    def _samples_by_sender(self, line: GraphLine) -> Mapping[str, SeriesLike]:
         samples = samples_of(self.data.periods, line.key)
         return by_sender(samples, self.senders) if line.has_sender else {"": samples}
 
@@ -338,7 +338,7 @@ class GraphRow:
             key=lambda trace: (
                 statistics.index(trace.line.name),
                 trace.line.sender != latest_sender,
-                name_order(trace.line.sender),
+                natural_sort_key(trace.line.sender),
             ),
         )
         return [
@@ -346,13 +346,13 @@ class GraphRow:
             for trace in traces
         ]
 
-    def _visible_line(self, line: GraphLine, samples: Sampled) -> Trace | None:
+    def _visible_line(self, line: GraphLine, samples: SeriesLike) -> Trace | None:
         """Build a line's trace, or return None if no part of it is visible."""
         data = self.data
         start_s = data.scale.since_ns / NS
         end_s = data.scale.until_ns / NS
 
-        levels: Sampled | None = None
+        levels: SeriesLike | None = None
         if line.key.kind == "counter":
             rates = rates_of(data.periods, line.key, samples)
             samples = rates.shown
@@ -387,7 +387,7 @@ class GraphRow:
 
     def _fit_axis(self) -> AxisRange:
         """Fit the axis to all drawn points, including segments that lead to samples outside the visible range."""
-        arrays = [evenly_spread(trace.visible.values) for trace in self.lines if len(trace.visible.values)]
+        arrays = [subsample(trace.visible.values) for trace in self.lines if len(trace.visible.values)]
         usual = median(np.concatenate(arrays)) if arrays else 0.0
         for trace in self.lines:
             is_segment = trace.points.joins[:-1]
@@ -470,7 +470,7 @@ class GraphRow:
             elif self.definition.highest:
                 detail = self.definition.highest
             elif top_trace.line.is_member:
-                detail = whose_text(name, list(self.current.values()), self.definition, self.data.state)
+                detail = top_nodes_text(name, list(self.current.values()), self.definition, self.data.state)
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.threshold)
 
     # --- Extremes -----------------------------------------------------------------------------------------------------
@@ -523,7 +523,7 @@ class GraphRow:
 
     def _extreme_of(self, trace: Trace, since_s: float, until_s: float) -> _Extreme | None:
         times_s, values, *_gaps = trace.visible
-        is_within = ((times_s >= since_s) | _holds_at(trace, since_s)) & (times_s <= until_s + SUMMED_UP_S)
+        is_within = ((times_s >= since_s) | _holds_at(trace, since_s)) & (times_s <= until_s + MAX_SAMPLE_SPAN_S)
         if not is_within.any():
             return None
 
@@ -548,7 +548,7 @@ class GraphRow:
         """
         scale = self.data.scale
         at_s = at_ns / NS
-        reach_s = _POINTER_PX * scale.span_ns / NS / scale.width_px
+        reach_s = _SNAP_DISTANCE_PX * scale.span_ns / NS / scale.width_px
         since_s = max(scale.since_ns / NS, at_s - reach_s)
 
         points: list[Point] = []
@@ -577,11 +577,11 @@ class GraphRow:
         if not any(row.line.is_member for row in rows):
             return rows
 
-        if leader is not None and self.data.node is None and self.definition.is_of_followers:
+        if leader is not None and self.data.node is None and self.definition.is_followers_only:
             if all(row.line.member != leader for row in rows):
                 rows.append(LegendRow(GraphLine(leader, SeriesKey("peer", leader, "value"))))
             rows = [row._replace(is_leader=True, value=None) if row.line.member == leader else row for row in rows]
-        return sorted(rows, key=lambda row: name_order(row.line.name))
+        return sorted(rows, key=lambda row: natural_sort_key(row.line.name))
 
     def draws(self, line: GraphLine) -> bool:
         """Return whether the given line is currently plotted."""
@@ -610,15 +610,15 @@ class GraphRow:
         """Return a line's baseline. Use all loaded data if a range is focused, since that range is likely atypical."""
         data = self.data
         if trace.levels is None:
-            usual = None if data.focus_s else usual_value(trace.visible, data.unusual)
-            return usual_value(trace.samples, data.unusual) if usual is None else usual
+            usual = None if data.focus_s else baseline_value(trace.visible, data.unusual)
+            return baseline_value(trace.samples, data.unusual) if usual is None else usual
 
         visible_s = data.scale.since_ns / NS, data.end_s
-        usual = None if data.focus_s else usual_state(trace.levels, visible_s, data.unusual)
-        return usual_state(trace.levels, (-math.inf, data.now_ns / NS), data.unusual) if usual is None else usual
+        usual = None if data.focus_s else baseline_state(trace.levels, visible_s, data.unusual)
+        return baseline_state(trace.levels, (-math.inf, data.now_ns / NS), data.unusual) if usual is None else usual
 
 
-def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state: ClusterState) -> str:
+def top_nodes_text(name: str, values: Sequence[float], graph: GraphDefinition, state: ClusterState) -> str:
     """Describe which nodes have the highest value: `on node2`, `on all nodes`, `on all followers` or `on 2 nodes`.
 
     Args:
@@ -630,8 +630,8 @@ def whose_text(name: str, values: Sequence[float], graph: GraphDefinition, state
     if len(values) == 1 or min(values) != max(values):
         return f"on {name}"
 
-    noun = "followers" if graph.is_of_followers else "nodes"
-    total = len(state.members) - 1 if graph.is_of_followers else len(state.members)
+    noun = "followers" if graph.is_followers_only else "nodes"
+    total = len(state.members) - 1 if graph.is_followers_only else len(state.members)
     return f"on all {noun}" if len(values) >= total else f"on {len(values)} {noun}"
 
 
@@ -656,7 +656,7 @@ def visible_off_spans(periods: Sequence[GraphPeriod], topic: Topic, scale: TimeS
     return list(spans_by_start.values())
 
 
-def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> Sampled:
+def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> SeriesLike:
     """Concatenate a series across `periods` (oldest first), ending each value's validity with its period."""
     parts = []
     for number, period in enumerate(periods):
@@ -666,7 +666,7 @@ def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> Sampled:
     return joined(parts, [band.since_ns / NS for band in bands_between(periods)])
 
 
-def rates_of(periods: Sequence[GraphPeriod], key: SeriesKey, counter: Sampled) -> Rates:
+def rates_of(periods: Sequence[GraphPeriod], key: SeriesKey, counter: SeriesLike) -> Rates:
     """Compute the rates for counter `key`, given its samples from `samples_of`."""
     return counter_rates(counter, samples_of(periods, SeriesKey("delay", "", "value", key.observer)))
 
@@ -675,10 +675,10 @@ def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> b
     """Return whether a line's last sample, however recent, no longer applies at the end of the range."""
     if math.isinf(graph.valid_s):
         return True  # event-driven series have no current value
-    if graph.topic is Topic.STATUS and data.blind_ns is not None and data.blind_ns / NS <= data.end_s:
+    if graph.topic is Topic.STATUS and data.no_data_ns is not None and data.no_data_ns / NS <= data.end_s:
         return True
-    is_present = data.end_s >= data.now_ns / NS - 1
-    return is_present and graph.is_of_followers and line.member == data.state.health.leader
+    is_live = data.end_s >= data.now_ns / NS - 1
+    return is_live and graph.is_followers_only and line.member == data.state.health.leader
 
 
 def _holds_at(trace: Trace, at_s: float) -> npt.NDArray[np.bool_]:
@@ -687,7 +687,7 @@ def _holds_at(trace: Trace, at_s: float) -> npt.NDArray[np.bool_]:
     return np.equal(trace.visible.times_s, math.nan if sample is None else sample[0])
 
 
-def _time_before(samples: Sampled, at_s: float) -> float:
+def _time_before(samples: SeriesLike, at_s: float) -> float:
     """Return the time of the last sample at or before `at_s`, falling back to the first sample."""
     count = int(np.searchsorted(samples.times_s, at_s, side="right"))
     return float(samples.times_s[max(0, count - 1)])

@@ -10,20 +10,20 @@ from helios_desktop.core.cluster.history.series import (
     MAX_VALID_S,
     MEAN_VALID_S,
     MIN_VALID_S,
-    Sampled,
     SeriesKey,
+    SeriesLike,
     metric_kind,
 )
-from helios_desktop.core.cluster.ingest.staleness import present_metric
+from helios_desktop.core.cluster.ingest.staleness import current_metric
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import GraphDefinition, node_name_of
-from helios_desktop.core.graphs.graph import VisibleData, is_outdated, rates_of, samples_of, whose_text
+from helios_desktop.core.graphs.graph import VisibleData, is_outdated, rates_of, samples_of, top_nodes_text
 from helios_desktop.core.graphs.samples import Array, Point, last_sample, value_at, values_at
 from helios_desktop.core.model.formatting import (
+    precise_number_text,
     rate_text,
     rough_age_text,
-    sent_number_text,
     short_count_text,
 )
 from helios_desktop.core.model.member_report import Role
@@ -151,7 +151,7 @@ def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int 
 
     values = []
     for observer in state.observers.values():
-        report = present_metric(state, observer, definition.metric.name)
+        report = current_metric(state, observer, definition.metric.name)
         if report and metric_kind(report.metric) == definition.metric.kind and report.at_ns <= data.scale.until_ns:
             name = node_name_of(observer.name, state)
             values.append(
@@ -164,7 +164,7 @@ def _text(definition: GraphDefinition, value: float) -> str:
     if definition.metric is None or definition.metric.kind == "mean":
         return definition.value_text(value)
     # Counters show their total here, not the rate that is graphed.
-    return sent_number_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
+    return precise_number_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
 
 
 def _note(
@@ -174,7 +174,7 @@ def _note(
     name = short_names(state.members).of(top_line.name)
     values = [line.value for line in lines]
     if definition.metric is None:
-        return whose_text(name, values, definition, state) if len(lines) > 1 else ""
+        return top_nodes_text(name, values, definition, state) if len(lines) > 1 else ""
     if definition.metric.kind == "mean":
         return "mean"
 
@@ -190,7 +190,7 @@ def _note(
     return whose
 
 
-def _highest(samples: Sampled, edges_s: Array) -> Array:
+def _highest(samples: SeriesLike, edges_s: Array) -> Array:
     """Return the maximum per bucket. Empty buckets use the value in effect at their start."""
     peaks = values_at(samples, edges_s[:-1])
     begins = np.searchsorted(samples.times_s, edges_s)

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Sequence
 from operator import itemgetter
 from typing import NamedTuple, Protocol
 
-from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
+from helios_desktop.core.cluster.history.series import SeriesKey, SeriesLike
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.samples import SAME_TIME_S
 from helios_protocol.timestamps import EpochNs
@@ -17,7 +17,7 @@ class SeriesSource(Protocol):
     def keys(self) -> Collection[SeriesKey]:
         """Return the keys of all series."""
 
-    def get(self, key: SeriesKey, /) -> Sampled | None:
+    def get(self, key: SeriesKey, /) -> SeriesLike | None:
         """Return a series' samples, or None if the key is unknown."""
 
 

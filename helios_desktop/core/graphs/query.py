@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import TOPICS, SeriesKey, SeriesTail, arrays_of
+from helios_desktop.core.cluster.history.series import TOPICS, SeriesKey, SeriesTail, concatenate_tails
 from helios_desktop.core.cluster.history.series_store import (
     SamplesError,
     SeriesStore,
@@ -34,7 +34,7 @@ MAX_BYTES: Final = 256 * 1024 * 1024
 """Full-resolution budget per query, about two weeks for three etcd members. Older samples are reduced to extremes."""
 SAME_TIME_NS: Final = 1_000
 """Tolerance for matching a sample's floating-point time to its message's timestamp."""
-_CHECKPOINTS_AT_ONCE: Final = 20
+_CHECKPOINT_BATCH_SIZE: Final = 20
 _Block = Callable[[], Sequence[SampleRow]]
 
 
@@ -69,7 +69,7 @@ def period_in_memory(source: ClusterSource, since_ns: EpochNs, now_ns: EpochNs) 
     return GraphPeriod(since_ns, max(now_ns, since_ns + 1), source.state, source.series)
 
 
-def combined(recorded: Sequence[GraphPeriod], memory: GraphPeriod) -> list[GraphPeriod]:
+def combine_periods(recorded: Sequence[GraphPeriod], memory: GraphPeriod) -> list[GraphPeriod]:
     """Append the in-memory period to the recorded periods (oldest first), trimming them to avoid overlap."""
     periods = [memory]
     for period in reversed(recorded):
@@ -115,12 +115,12 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
             span_ns = max(since_ns, oldest.first_ns), min(until_ns, newest.last_ns + 1)
             seqs, has_end = reader.checkpoints_around(run.id, *span_ns)
 
-        groups = (seqs[at : at + _CHECKPOINTS_AT_ONCE] for at in range(0, len(seqs), _CHECKPOINTS_AT_ONCE))
+        groups = (seqs[at : at + _CHECKPOINT_BATCH_SIZE] for at in range(0, len(seqs), _CHECKPOINT_BATCH_SIZE))
         blocks: list[_Block] = [partial(reader.samples, run.id, group[-1], len(group)) for group in groups]
         if has_end:
             state = state_at(reader, run, seqs[-1])
         else:
-            position = position_at(reader, newest.last_seq, _CHECKPOINTS_AT_ONCE)
+            position = position_at(reader, newest.last_seq, _CHECKPOINT_BATCH_SIZE)
             state = position.projection.state
             blocks.append(partial(_unstored, position))
         yield RecordedRun(run, *span_ns, state, blocks)
@@ -143,12 +143,12 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
         until_ns: The exclusive end of the range.
     """
     periods: list[GraphPeriod] = []
-    room = MAX_BYTES
+    budget_bytes = MAX_BYTES
     # Read newest first, so that older samples are the ones downsampled if the budget runs out.
     for part in reversed(list(recorded_runs(reader, since_ns, until_ns))):
         rows = (row for block in reversed(part.blocks) for row in reversed(block()))
-        series, is_reduced = series_of(rows, room)
-        room -= series.size_bytes
+        series, is_reduced = series_of(rows, budget_bytes)
+        budget_bytes -= series.size_bytes
 
         roles = all_roles(reader, part.run, part.since_ns, part.state)
         periods.append(
@@ -163,24 +163,26 @@ def read_periods(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) ->
     return periods[::-1]
 
 
-def series_of(rows: Iterable[SampleRow], room: int = MAX_BYTES) -> tuple["RecordedSeries", bool]:
+def series_of(rows: Iterable[SampleRow], budget_bytes: int = MAX_BYTES) -> tuple["RecordedSeries", bool]:
     """Decode the samples from consecutive checkpoints, skipping corrupt data.
 
     Args:
         rows: The samples of each checkpoint, newest first.
-        room: Budget in encoded bytes, after which only each checkpoint's extremes are kept.
+        budget_bytes: Budget in encoded bytes, after which only each checkpoint's extremes are kept.
 
     Returns:
-        The series by key, and whether `room` was exceeded.
+        The series by key, and whether `budget_bytes` was exceeded.
     """
     tails: dict[SeriesKey, list[SeriesTail]] = {}
     for row in rows:
         check_cancelled()
-        room -= len(row.samples)
+        budget_bytes -= len(row.samples)
         with suppress(SamplesError):
-            for key, tail in decode_samples(row.samples, is_after_gap=row.is_after_hole, only_extremes=room < 0):
+            for key, tail in decode_samples(
+                row.samples, is_after_gap=row.is_after_hole, only_extremes=budget_bytes < 0
+            ):
                 tails.setdefault(key, []).append(tail)
-    return RecordedSeries(tails), room < 0
+    return RecordedSeries(tails), budget_bytes < 0
 
 
 class RecordedSeries:
@@ -199,7 +201,7 @@ class RecordedSeries:
         """Return a series' samples, or None if it is unknown or corrupt."""
         if key in self._tails:
             with suppress(ValueError):
-                times_s, values, breaks_s, ends_s = arrays_of(self._tails.pop(key)[::-1])
+                times_s, values, breaks_s, ends_s = concatenate_tails(self._tails.pop(key)[::-1])
                 self._joined[key] = Samples(times_s, values, np.array(breaks_s), ends_s)
         return self._joined.get(key)
 

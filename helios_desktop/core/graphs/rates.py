@@ -4,7 +4,7 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from helios_desktop.core.cluster.history.series import MAX_VALID_S, MIN_VALID_S, VALID_INTERVALS, Sampled
+from helios_desktop.core.cluster.history.series import MAX_VALID_S, MIN_VALID_S, VALID_INTERVALS, SeriesLike
 from helios_desktop.core.graphs.samples import SAME_TIME_S, Array, Samples, follows_gap, held_until_s
 
 _WINDOW_S: Final = 5.0
@@ -27,7 +27,7 @@ class Rates(NamedTuple):
     covered: Samples
 
 
-def counter_rates(counter: Sampled, delays: Sampled) -> Rates:
+def counter_rates(counter: SeriesLike, delays: SeriesLike) -> Rates:
     """Compute a counter's rate at each message's arrival time.
 
     Args:
@@ -64,12 +64,12 @@ def counter_rates(counter: Sampled, delays: Sampled) -> Rates:
     quiet_rates = np.where(is_quiet, next_rates, np.nan)
     return Rates(
         sent=_steps(times_s, overdue_s, rates),
-        shown=_steps(_in_turns(times_s, overdue_s), _in_turns(overdue_s, ends_s), _in_turns(rates, quiet_rates)),
+        shown=_steps(_interleave(times_s, overdue_s), _interleave(overdue_s, ends_s), _interleave(rates, quiet_rates)),
         covered=_steps(times_s, ends_s, next_rates),
     )
 
 
-def _with_sent_times(counter: Sampled, delays: Sampled) -> tuple[Samples, Array]:
+def _with_sent_times(counter: SeriesLike, delays: SeriesLike) -> tuple[Samples, Array]:
     """Return the samples with a reliable send time, and those non-decreasing times on the sender's clock."""
     sent_s = counter.times_s
     if len(delays.times_s):
@@ -82,7 +82,7 @@ def _with_sent_times(counter: Sampled, delays: Sampled) -> tuple[Samples, Array]
     return samples, sent_s[is_in_order]
 
 
-def _in_turns(first: Array, second: Array) -> Array:
+def _interleave(first: Array, second: Array) -> Array:
     return np.column_stack((first, second)).ravel()
 
 

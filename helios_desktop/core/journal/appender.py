@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.journal import notes
-from helios_desktop.core.journal.database import BUSY_S, open_journal
+from helios_desktop.core.journal.database import BUSY_TIMEOUT_S, open_journal
 from helios_desktop.core.journal.errors import FAILURES, is_damage, reason_of
-from helios_desktop.core.journal.files import RecordingError, check_recording, unreadable
+from helios_desktop.core.journal.files import RecordingError, check_recording, unreadable_error
 from helios_desktop.core.journal.notes import Note, PutNote, RemoveNote
 from helios_desktop.core.journal.retention import Retention, RetentionLimits
 from helios_desktop.core.journal.writer import Checkpoint, NewRun, UpdateMetadata
@@ -41,7 +41,7 @@ CHECKPOINT_EVERY: Final = 500
 CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
 """Data volume that triggers an early checkpoint, since retention cannot delete anything after the last checkpoint."""
 _OVERLOADED_INTERVAL_S: Final = 1.0
-CLOSING_S: Final = 10.0
+CLOSE_TIMEOUT_S: Final = 10.0
 
 
 class JournalAppender:
@@ -83,13 +83,13 @@ class JournalAppender:
         loop = asyncio.get_running_loop()
         opened: asyncio.Future[OpenResult] = loop.create_future()
 
-        def set_result(how: OpenResult) -> None:
+        def set_result(result: OpenResult) -> None:
             if not opened.done():
-                opened.set_result(how)
+                opened.set_result(result)
 
-        def report(how: OpenResult) -> None:
+        def report(result: OpenResult) -> None:
             with suppress(RuntimeError):  # the event loop was closed
-                loop.call_soon_threadsafe(set_result, how)
+                loop.call_soon_threadsafe(set_result, result)
 
         self._thread = threading.Thread(target=self._writer_thread.run, args=(report,), name="journal", daemon=True)
         self._thread.start()
@@ -153,7 +153,7 @@ class JournalAppender:
         self._bytes_since_checkpoint = 0
         self._queue.put_run(run, checkpoint)
 
-    def describe(self, about: Mapping[str, str]) -> None:
+    def update_metadata(self, about: Mapping[str, str]) -> None:
         """Queue an upsert of entries in the `meta` table, such as `{"cluster": "prod"}`."""
         self._queue.put_edit(UpdateMetadata(about))
 
@@ -180,18 +180,18 @@ class JournalAppender:
             await asyncio.sleep(BATCH_INTERVAL_S)
 
     async def close(self) -> int:
-        """Flush pending writes, waiting at most `CLOSING_S`, and return the total number of lost observations."""
+        """Flush pending writes, waiting at most `CLOSE_TIMEOUT_S`, and return the total number of lost observations."""
         self._queue.close_gap()
         if self._thread is not None:
             self._writer_thread.stop()
-            await asyncio.to_thread(self._thread.join, CLOSING_S)
+            await asyncio.to_thread(self._thread.join, CLOSE_TIMEOUT_S)
         return self.lost + self._queue.waiting
 
 
 def add_note(path: Path, note: Note) -> None:
     """Save a note in the journal or recording at `path`, replacing any note with the same ID.
 
-    Blocks for up to `BUSY_S` if another connection is writing.
+    Blocks for up to `BUSY_TIMEOUT_S` if another connection is writing.
 
     Raises:
         RecordingError: The file cannot be opened or written.
@@ -203,7 +203,7 @@ def add_note(path: Path, note: Note) -> None:
 def remove_note(path: Path, note_id: int) -> None:
     """Delete the note with the given ID from the journal or recording at `path`.
 
-    Blocks for up to `BUSY_S` if another connection is writing.
+    Blocks for up to `BUSY_TIMEOUT_S` if another connection is writing.
 
     Raises:
         RecordingError: The file cannot be opened or written.
@@ -218,12 +218,12 @@ def _writing(path: Path) -> Iterator[sqlite3.Connection]:
     Context().run(check_recording, path)
     try:
         resolved = resolve_output(path)
-        connection = sqlite3.connect(f"{sqlite_uri(resolved)}?mode=rw", uri=True, timeout=BUSY_S)
+        connection = sqlite3.connect(f"{sqlite_uri(resolved)}?mode=rw", uri=True, timeout=BUSY_TIMEOUT_S)
         check_opened(connection, resolved)
         with closing(connection), connection:
             yield connection
     except FAILURES as error:
         if is_damage(error):
-            raise unreadable(path, error) from error
+            raise unreadable_error(path, error) from error
         message = f"Note not saved in {path}: {reason_of(error)}. Save a copy of the recording in a writable folder."
         raise RecordingError(message) from error

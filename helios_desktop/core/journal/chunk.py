@@ -106,16 +106,24 @@ class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
         return Observation(self.observer, self.epoch, self.received_ns, self.kind, self.text, self.source, self.status)
 
 
-def line_of(seen: Observation, events: int = 0, periodic: Periodic | None = None) -> ChunkLine:
+def line_of(observation: Observation, events: int = 0, periodic: Periodic | None = None) -> ChunkLine:
     """Convert an observation to a chunk line.
 
     Args:
-        seen: The observation.
+        observation: The observation.
         events: Number of new events that the observation produced.
         periodic: The event that represents the periodic message itself, if any.
     """
     return ChunkLine(
-        seen.received_ns, seen.observer, seen.epoch, seen.kind, seen.text, seen.source, seen.status, events, periodic
+        observation.received_ns,
+        observation.observer,
+        observation.epoch,
+        observation.kind,
+        observation.text,
+        observation.source,
+        observation.status,
+        events,
+        periodic,
     )
 
 

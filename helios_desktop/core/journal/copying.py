@@ -38,8 +38,8 @@ class TimeSlice:
         end_event: Exclusive upper bound of the event numbers.
         first_ns: Arrival time of the first observation.
         last_ns: Arrival time of the last observation.
-        is_begun: Whether the run has observations or a checkpoint before the slice.
-        is_ended: Whether the slice includes the run's last observation.
+        starts_mid_run: Whether the run has observations or a checkpoint before the slice.
+        reaches_run_end: Whether the slice includes the run's last observation.
     """
 
     run: RunRow
@@ -49,8 +49,8 @@ class TimeSlice:
     end_event: int
     first_ns: EpochNs
     last_ns: EpochNs
-    is_begun: bool
-    is_ended: bool
+    starts_mid_run: bool
+    reaches_run_end: bool
 
     @property
     def observations(self) -> int:
@@ -88,12 +88,14 @@ def _run_slice(reader: JournalReader, run: RunRow, end: int, within: TimeWindow)
         first = reader.first_from(oldest.first_seq, newest.last_seq, since_ns)
         last = reader.first_from(oldest.first_seq, newest.last_seq, until_ns) - 1
         has_earlier_checkpoint = bool(_checkpoint_numbers(reader, run, first - 1))
-        is_begun = first > oldest.first_seq or has_earlier_checkpoint
-        return _time_slice(reader, run, first, last, is_begun=is_begun, is_ended=last == newest.last_seq)
+        starts_mid_run = first > oldest.first_seq or has_earlier_checkpoint
+        return _time_slice(
+            reader, run, first, last, starts_mid_run=starts_mid_run, reaches_run_end=last == newest.last_seq
+        )
 
 
 def _time_slice(
-    reader: JournalReader, run: RunRow, first: int, last: int, *, is_begun: bool, is_ended: bool
+    reader: JournalReader, run: RunRow, first: int, last: int, *, starts_mid_run: bool, reaches_run_end: bool
 ) -> TimeSlice | None:
     """Return a slice of the stored observations in [first, last], or None if there are none."""
     oldest = reader.last_chunk("first_seq <= ?", first)
@@ -112,8 +114,8 @@ def _time_slice(
         end_event=last_event + last_line.events,
         first_ns=first_line.received_ns,
         last_ns=last_line.received_ns,
-        is_begun=is_begun,
-        is_ended=is_ended,
+        starts_mid_run=starts_mid_run,
+        reaches_run_end=reaches_run_end,
     )
 
 
@@ -137,9 +139,11 @@ def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSli
 
         parts = []
         for begin, end in pairwise([*begins, last + 1]):
-            is_begun = time_slice.is_begun or begin > first
-            is_ended = time_slice.is_ended and end > last
-            part = _time_slice(reader, run, begin, end - 1, is_begun=is_begun, is_ended=is_ended)
+            starts_mid_run = time_slice.starts_mid_run or begin > first
+            reaches_run_end = time_slice.reaches_run_end and end > last
+            part = _time_slice(
+                reader, run, begin, end - 1, starts_mid_run=starts_mid_run, reaches_run_end=reaches_run_end
+            )
             if part is not None:
                 parts.append(part)
     return parts
@@ -216,7 +220,7 @@ def insert_part(
         left because the clock was once far ahead.
     """
     time_slice = part.time_slice
-    start_ns = time_slice.first_ns if time_slice.is_begun else time_slice.run.started_ns
+    start_ns = time_slice.first_ns if time_slice.starts_mid_run else time_slice.run.started_ns
     with reader.snapshot(), connection:
         execute = connection.execute
         gap_key = gap_since_ns, NOT_FETCHED
@@ -374,7 +378,7 @@ def _new_event_number(event: int | None, parts: Sequence[CopyPart]) -> int | Non
 
 def _begin_run(connection: sqlite3.Connection, part: CopyPart) -> int:
     time_slice = part.time_slice
-    ended_ns = time_slice.run.ended_ns if time_slice.is_ended else time_slice.last_ns
+    ended_ns = time_slice.run.ended_ns if time_slice.reaches_run_end else time_slice.last_ns
     if part.is_continued:
         (run,) = connection.execute("SELECT id FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()
         connection.execute("UPDATE run SET ended_ns = ? WHERE id = ?", (ended_ns, run))

@@ -18,12 +18,12 @@ from helios_desktop.core.journal.errors import (
     UnsupportedSqliteError,
     wrong_type_error,
 )
-from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, size_of
+from helios_desktop.core.system.files import DATABASE_SUFFIXES, WAL_SUFFIX, size_of
 from helios_desktop.core.system.threads import is_cancelled
 from helios_system.compat import sqlite_uri
 from helios_system.root_safety import check_opened, check_owner, is_trusted, resolve_output
 
-BUSY_S: Final = 5.0
+BUSY_TIMEOUT_S: Final = 5.0
 _SMALL_TABLES: Final = ("run", "gap", "note", "meta")
 _FOLDER_IS_READ_ONLY: Final = frozenset({sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE_READONLY})
 _WAL_BYTES: Final = 16 * 1024 * 1024
@@ -42,7 +42,7 @@ MAX_VALUE_BYTES: Final = 256 * 1024 * 1024
 _MAX_SQL_BYTES: Final = 1_000_000
 _CHECK_STEPS: Final = 1_000_000
 """Number of SQLite VM steps between progress handler calls (about 20 ms). Each call has to acquire the GIL."""
-_FREE_STEPS: Final = 2_000_000
+_BASE_STEPS: Final = 2_000_000
 _STEPS_PER_BYTE: Final = 10
 """SQLite VM step budget per byte of file size. A full scan takes less than one step per byte."""
 _CHUNK_SIZES: Final = (
@@ -64,7 +64,7 @@ class GuardedConnection(sqlite3.Connection):
 
     _path: Path | None = None
     _steps = 0
-    _max_steps = _FREE_STEPS
+    _max_steps = _BASE_STEPS
 
     def guard(self, path: Path | None = None) -> None:
         """Limit the size of values and statements, and make statements cancellable.
@@ -76,7 +76,7 @@ class GuardedConnection(sqlite3.Connection):
         self._path = path or self._path
         self.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, MAX_VALUE_BYTES)
         self.setlimit(sqlite3.SQLITE_LIMIT_SQL_LENGTH, _MAX_SQL_BYTES)
-        self.set_progress_handler(self._must_end, _CHECK_STEPS)
+        self.set_progress_handler(self._should_interrupt, _CHECK_STEPS)
 
     def execute(self, sql: str, parameters: Any = (), /) -> sqlite3.Cursor:
         """Execute a statement within the limits of `guard`, and return its cursor.
@@ -92,12 +92,12 @@ class GuardedConnection(sqlite3.Connection):
         except OverflowError:
             raise DamagedError("a number in it is too large") from None
 
-    def _must_end(self) -> bool:
+    def _should_interrupt(self) -> bool:
         self._steps += _CHECK_STEPS
         if is_cancelled.get()():
             return True
         if self._path is not None and self._steps > self._max_steps:
-            self._max_steps = _FREE_STEPS + _STEPS_PER_BYTE * size_of(self._path)  # the journal may have grown
+            self._max_steps = _BASE_STEPS + _STEPS_PER_BYTE * size_of(self._path)  # the journal may have grown
             return self._steps > self._max_steps
         return False
 
@@ -120,7 +120,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     with suppress(FileExistsError):
         path.touch(0o600, exist_ok=False)
-    for ending in PARTS:
+    for ending in DATABASE_SUFFIXES:
         with suppress(FileNotFoundError):
             check_owner(Path(f"{path}{ending}"))
 
@@ -128,7 +128,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
     connection = _connect(f"{sqlite_uri(path)}?mode=rw")
     check_opened(connection, path)
     try:
-        with _raising_damage():
+        with _translate_corruption_errors():
             if is_new:
                 if is_trusted(path):  # otherwise it may have been replaced with a link
                     path.chmod(0o600)
@@ -181,7 +181,7 @@ def open_to_read(path: Path) -> GuardedConnection:
 
     connection = _connect_guarded(f"{sqlite_uri(path.resolve())}?mode=ro")
     try:
-        with _raising_damage():
+        with _translate_corruption_errors():
             try:
                 connection.guard(path)
                 schema.check(connection)
@@ -339,12 +339,17 @@ def _check_sqlite() -> None:
 
 def _connect(uri: str) -> sqlite3.Connection:
     # The owner may close the connection in another thread, after the thread that used it has ended.
-    return sqlite3.connect(uri, uri=True, timeout=BUSY_S, isolation_level="IMMEDIATE", check_same_thread=False)
+    return sqlite3.connect(uri, uri=True, timeout=BUSY_TIMEOUT_S, isolation_level="IMMEDIATE", check_same_thread=False)
 
 
 def _connect_guarded(uri: str) -> GuardedConnection:
     connection = sqlite3.connect(
-        uri, uri=True, timeout=BUSY_S, isolation_level="IMMEDIATE", check_same_thread=False, factory=GuardedConnection
+        uri,
+        uri=True,
+        timeout=BUSY_TIMEOUT_S,
+        isolation_level="IMMEDIATE",
+        check_same_thread=False,
+        factory=GuardedConnection,
     )
     # Recommended for untrusted files (SQLite, "Defense Against The Dark Arts"). Unlike `execute`, this cannot be
     # cancelled, which would leave the connection open.
@@ -359,7 +364,7 @@ def _is_blank(path: Path) -> bool:
     """
     if not path.exists() or path.stat().st_size == 0:
         return True
-    with closing(_connect(f"{sqlite_uri(path.resolve())}?mode=ro")) as connection, _raising_damage():
+    with closing(_connect(f"{sqlite_uri(path.resolve())}?mode=ro")) as connection, _translate_corruption_errors():
         (tables,) = connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()
         if tables:
             schema.check(connection)
@@ -367,7 +372,7 @@ def _is_blank(path: Path) -> bool:
 
 
 @contextmanager
-def _raising_damage() -> Iterator[None]:
+def _translate_corruption_errors() -> Iterator[None]:
     """Convert SQLite's corruption errors to `DamagedError`."""
     try:
         yield

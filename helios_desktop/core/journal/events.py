@@ -13,8 +13,8 @@ from msgspec.structs import astuple, replace
 
 from helios_desktop.core.journal.chunk import ChunkHeader, ChunkLine, line_of, numbered
 from helios_desktop.core.journal.database import check_cancelled
-from helios_desktop.core.migrations.incidents import upgrade_fact
-from helios_desktop.core.model.event import Event, SerializedBody, restore_fact, store_fact, summary
+from helios_desktop.core.migrations.incidents import upgrade_body
+from helios_desktop.core.model.event import Event, SerializedBody, deserialize_body, serialize_body, summary
 from helios_desktop.core.model.observation import Int64, Kind, Observation
 from helios_desktop.core.sources.registry import read_frame
 from helios_protocol.message_types import PERIODIC_TYPES
@@ -86,7 +86,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
 
         try:
             details = _decode(self.details)
-            body = None if details.fact is None else restore_fact(upgrade_fact(details.fact))
+            body = None if details.fact is None else deserialize_body(upgrade_body(details.fact))
         except (msgspec.MsgspecError, RecursionError):
             return None
 
@@ -182,10 +182,12 @@ def event_columns(number: int, seq: int, event: Event) -> StoredEvent:
     if not _is_plain(event):
         raw = raw[:MAX_COPIED_CHARACTERS]
         evidence = tuple(
-            None if seen is event.observation else replace(line_of(seen), text=seen.text[:MAX_COPIED_CHARACTERS])
-            for seen in event.evidence
+            None
+            if observation is event.observation
+            else replace(line_of(observation), text=observation.text[:MAX_COPIED_CHARACTERS])
+            for observation in event.evidence
         )
-        fact = store_fact(event.body)
+        fact = serialize_body(event.body)
         details = _Details(details.observation, fact, event.timestamp, evidence, event.after_ns, event.is_pushed)
 
     return StoredEvent(
@@ -206,6 +208,6 @@ def insert_events(connection: sqlite3.Connection, rows: Sequence[StoredEvent]) -
     """Insert rows from `event_columns` into the `event` table. The caller commits."""
     # Insert many rows per statement: after each statement, the thread reacquires the GIL and FTS5 writes its index.
     for at in range(0, len(rows), _ROWS_PER_INSERT):
-        some = rows[at : at + _ROWS_PER_INSERT]
-        places = ", ".join(["(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"] * len(some))
-        connection.execute(f"INSERT INTO event VALUES {places}", [value for row in some for value in astuple(row)])  # noqa: S608 - only placeholders
+        batch = rows[at : at + _ROWS_PER_INSERT]
+        places = ", ".join(["(?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"] * len(batch))
+        connection.execute(f"INSERT INTO event VALUES {places}", [value for row in batch for value in astuple(row)])  # noqa: S608 - only placeholders

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from helios_protocol.timestamps import NS, EpochNs
 
 CONFIRMATION_NS: Final = 3_600 * NS
-_NOTICED_NS: Final = 5 * NS
+_WAKE_DETECTION_NS: Final = 5 * NS
 """Allowance for late detection of a system sleep.
 
 A sleep is recorded on the next tick, which may not be the first observation after waking.
@@ -40,7 +40,7 @@ def without_sleep(spans: Sequence[RunPart], wake_times_ns: Sequence[EpochNs]) ->
     """Trim each span to start after the last system sleep within it. `wake_times_ns` must be sorted."""
     found = []
     for span in spans:
-        count = bisect_right(wake_times_ns, span.end_ns + _NOTICED_NS)
+        count = bisect_right(wake_times_ns, span.end_ns + _WAKE_DETECTION_NS)
         woke_ns = min(wake_times_ns[count - 1], span.end_ns) if count else span.begin_ns
         found.append(span._replace(begin_ns=max(span.begin_ns, woke_ns)))
     return found

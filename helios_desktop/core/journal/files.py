@@ -36,7 +36,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import LOG_SOURCE
 from helios_desktop.core.system.files import (
-    PARTS,
+    DATABASE_SUFFIXES,
     WAL_SUFFIX,
     is_locked,
     move_existing,
@@ -88,7 +88,7 @@ def open_reader(path: Path) -> JournalReader:
             stack.pop_all()
             return reader
     except FAILURES as error:
-        raise unreadable(path, error) from error
+        raise unreadable_error(path, error) from error
 
 
 def _check_source(reader: JournalReader, path: Path) -> None:
@@ -110,7 +110,7 @@ def recovery_advice(path: Path) -> str:
     return f"To save what can still be read: {join_command(['sqlite3', str(path), '.recover'])}"
 
 
-def unreadable(path: Path, error: Failure) -> RecordingError:
+def unreadable_error(path: Path, error: Failure) -> RecordingError:
     """Build the user-facing error for a failed read. Raises `CancelledError` instead if the job was cancelled."""
     _stop_if_cancelled()
 
@@ -153,13 +153,13 @@ def reading(path: Path) -> Iterator[None]:
         yield
     except FAILURES as error:
         if is_damage(error):
-            raise unreadable(path, error) from error
+            raise unreadable_error(path, error) from error
         if _is_content_error(error):
-            raise unreadable(path, DamagedError(str(error))) from error
+            raise unreadable_error(path, DamagedError(str(error))) from error
         raise
     except (msgspec.MsgspecError, ValueError, TypeError, OverflowError) as error:
         # SQLite accepts values of any type in any column.
-        raise unreadable(path, DamagedError("it has invalid text")) from error
+        raise unreadable_error(path, DamagedError("it has invalid text")) from error
 
 
 @contextmanager
@@ -174,7 +174,7 @@ def opened(path: Path) -> Iterator[JournalReader]:
         with open_reader(path) as reader, reading(path):
             yield reader
     except FAILURES as error:
-        raise unreadable(path, error) from error
+        raise unreadable_error(path, error) from error
 
 
 def _is_content_error(error: Failure) -> bool:
@@ -182,7 +182,7 @@ def _is_content_error(error: Failure) -> bool:
     return getattr(error, "sqlite_errorcode", 0) & PRIMARY_CODE in {sqlite3.SQLITE_ERROR, sqlite3.SQLITE_CONSTRAINT}
 
 
-def unwritable(path: Path, error: Failure) -> RecordingError:
+def unwritable_error(path: Path, error: Failure) -> RecordingError:
     """Build the user-facing error for a failed write."""
     if isinstance(error, UnsupportedSqliteError):
         return RecordingError(f"Cannot write {path}: {error}. {error.ADVICE}")
@@ -236,7 +236,7 @@ class NewFile:
         """
         with closing(JournalReader(self.path)) as reader:
             manifest = replace(compute_manifest(reader), program=program_version(), created_ns=now_ns)
-        Writer(self.connection).describe({MANIFEST: encode_manifest(manifest)})
+        Writer(self.connection).update_metadata({MANIFEST: encode_manifest(manifest)})
         return manifest
 
 
@@ -265,7 +265,7 @@ def new_recording(target: Path) -> Iterator[NewFile]:
         _replace(unfinished, target)
     except FAILURES as error:
         _stop_if_cancelled()
-        raise unwritable(target, error) from error
+        raise unwritable_error(target, error) from error
     finally:
         remove(unfinished)
 
@@ -273,7 +273,9 @@ def new_recording(target: Path) -> Iterator[NewFile]:
 def _replace(new: Path, target: Path) -> None:
     """Replace `target` with the new file, deleting the old file and its SQLite sidecar files."""
     # A single file is replaced atomically. If it has a write-ahead log, move both away first to keep them together.
-    old = move_existing(target) if any(Path(f"{target}{ending}").exists() for ending in PARTS[:-1]) else None
+    old = (
+        move_existing(target) if any(Path(f"{target}{ending}").exists() for ending in DATABASE_SUFFIXES[:-1]) else None
+    )
     try:
         new.replace(target)
     except OSError:

@@ -9,7 +9,7 @@ from msgspec import Struct
 from helios_protocol.timestamps import EpochNs
 
 MAX_CHARACTERS: Final = 2_000
-_HARMFUL: Final = re.compile(
+_UNSAFE_CHARACTERS: Final = re.compile(
     r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069\ud800-\udfff]"
 )
 COLUMNS: Final = "id, at_ns, until_ns, event, text, written_ns"
@@ -53,18 +53,18 @@ def new_note(
     """Return a new note, without saving it.
 
     Args:
-        text: The note's text, which is sanitized with `tidy_text`. May be empty.
+        text: The note's text, which is sanitized with `sanitize_text`. May be empty.
         written_ns: The current time. The ID is this time in microseconds.
         at_ns: The time that the note is about.
         until_ns: The end of a range, or None for a single point in time.
         event: The number of the event that the note is about, if any.
     """
-    return Note(written_ns // 1_000, at_ns, until_ns, event, tidy_text(text), written_ns)
+    return Note(written_ns // 1_000, at_ns, until_ns, event, sanitize_text(text), written_ns)
 
 
-def tidy_text(text: str) -> str:
+def sanitize_text(text: str) -> str:
     """Truncate note text to `MAX_CHARACTERS` and replace control characters, except tab and newline, with spaces."""
-    plain = _HARMFUL.sub(" ", text.replace("\r\n", "\n").replace("\r", "\n")).strip()
+    plain = _UNSAFE_CHARACTERS.sub(" ", text.replace("\r\n", "\n").replace("\r", "\n")).strip()
     return plain if len(plain) <= MAX_CHARACTERS else plain[: MAX_CHARACTERS - 1] + "…"
 
 
@@ -72,7 +72,7 @@ def put(connection: sqlite3.Connection, note: Note) -> None:
     """Save a note in the current transaction."""
     connection.execute(
         "INSERT OR REPLACE INTO note (id, at_ns, until_ns, event, text, written_ns) VALUES (?, ?, ?, ?, ?, ?)",
-        (note.id, note.at_ns, note.until_ns, note.event, tidy_text(note.text), note.written_ns),
+        (note.id, note.at_ns, note.until_ns, note.event, sanitize_text(note.text), note.written_ns),
     )
 
 

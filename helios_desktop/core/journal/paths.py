@@ -9,7 +9,7 @@ from typing import Final
 
 import platformdirs
 
-from helios_desktop.core.system.files import PARTS, rename
+from helios_desktop.core.system.files import DATABASE_SUFFIXES, rename
 
 SUFFIX: Final = ".journal"
 RECORDING_SUFFIX: Final = ".helios"
@@ -59,7 +59,7 @@ def set_aside(path: Path, label: str) -> Path:
     while True:
         ending = f"-{number}" if number else ""
         aside = path.with_name(f"{path.stem}-{label}-{stamp}{ending}{path.suffix}")
-        if not any(Path(f"{aside}{part}").exists() for part in PARTS):
+        if not any(Path(f"{aside}{part}").exists() for part in DATABASE_SUFFIXES):
             break
         number += 1
     rename(path, aside)

@@ -71,7 +71,7 @@ class _Note(msgspec.Struct, array_like=True, gc=False):
 
 _boundaries: Final = msgspec.json.Decoder(list[_Boundary]).decode
 _notes: Final = msgspec.json.Decoder(list[_Note]).decode
-_kept_bytes: Final[dict[Path, int]] = {}
+_undeletable_bytes: Final[dict[Path, int]] = {}
 """Undeletable bytes in each journal that this process is recording. Each writer thread updates its own entry."""
 
 
@@ -140,14 +140,14 @@ class Retention:
         self._free = free
         self._now_ns = now_ns
         self._checked_ns: int | None = None
-        self._is_short = False
-        self._is_lacking = False
-        self._can_help = True
+        self._is_low_on_space = False
+        self._must_release_pages = False
+        self._can_free_enough = True
         self._logged_ns: dict[str, int] = {}
 
     def close(self) -> None:
         """Unregister this journal from the shared disk space accounting. Call this when recording ends."""
-        _kept_bytes.pop(self._path, None)
+        _undeletable_bytes.pop(self._path, None)
 
     def check_free_space(self, connection: sqlite3.Connection) -> None:
         """Check that there is enough disk space to write. The measurement is cached for a few seconds.
@@ -162,13 +162,13 @@ class Retention:
         """
         now_ns = self._now_ns()
         if self._checked_ns is None or not 0 <= now_ns - self._checked_ns < DISK_CHECK_INTERVAL_NS:
-            self._is_short = self._free(self._path.parent) < self._limits().free_bytes
+            self._is_low_on_space = self._free(self._path.parent) < self._limits().free_bytes
             self._checked_ns = now_ns
-            if self._is_short:
+            if self._is_low_on_space:
                 # Re-evaluate here too: `step` does not run while writes are suspended, and deleting data may now free
                 # enough space.
-                self._is_short_of_disk(connection, read_segments(connection))
-        if self._is_short and not self._can_help:
+                self._must_free_space(connection, read_segments(connection))
+        if self._is_low_on_space and not self._can_free_enough:
             raise LowDiskSpaceError(f"less than {amount_text(self._limits().free_bytes / GIB, 'GB')} free")
 
     def step(self, connection: sqlite3.Connection) -> bool:
@@ -179,7 +179,7 @@ class Retention:
         """
         chosen = self._choose(connection)
         if chosen is None:
-            return _shrink(connection, 0 if self._is_lacking else SPARE_PAGES)
+            return _shrink(connection, 0 if self._must_release_pages else SPARE_PAGES)
         segments, reason = chosen
         now_ns = self._now_ns()
         logged_ns = self._logged_ns.get(reason)
@@ -194,7 +194,7 @@ class Retention:
         """Return the next segments to delete and the reason to log, or None if there is nothing to delete."""
         segments = read_segments(connection)
         limits = self._limits()
-        is_short = self._is_short_of_disk(connection, segments)
+        is_short = self._must_free_space(connection, segments)
         count = math.ceil(len(segments) * _SHARE_PER_STEP)
         oldest = [segment for segment in segments if not segment.has_note][:count]
         if not oldest:
@@ -209,21 +209,21 @@ class Retention:
             return oldest, f"the disk has less space than free_gb ({limits.free_bytes / GIB:g})"
         return None
 
-    def _is_short_of_disk(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:
+    def _must_free_space(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:
         """Return whether disk space is low and this journal should delete data to free some.
 
         If all journals combined cannot free enough space, nothing is deleted.
         """
         used_bytes = _used_bytes(connection)
         deletable = round(used_bytes * sum(segment.share for segment in segments if not segment.has_note))
-        _kept_bytes[self._path] = used_bytes - deletable
+        _undeletable_bytes[self._path] = used_bytes - deletable
         # The file only shrinks at the next WAL checkpoint, so count the pages that will be released then.
-        returning = max(0, self._path.stat().st_size - used_bytes)
-        lacking = self._limits().free_bytes - self._free(self._path.parent) - returning
-        others = _deletable_beside(self._path) if lacking > 0 else []
-        self._can_help = lacking <= deletable + sum(others)
-        self._is_lacking = lacking + returning > 0
-        return self._can_help and lacking > sum(max(0, other - deletable) for other in others)
+        reclaimable = max(0, self._path.stat().st_size - used_bytes)
+        shortfall = self._limits().free_bytes - self._free(self._path.parent) - reclaimable
+        others = _deletable_in_other_journals(self._path) if shortfall > 0 else []
+        self._can_free_enough = shortfall <= deletable + sum(others)
+        self._must_release_pages = shortfall + reclaimable > 0
+        return self._can_free_enough and shortfall > sum(max(0, other - deletable) for other in others)
 
 
 def delete_before(path: Path, limit_ns: float) -> None:
@@ -255,16 +255,16 @@ def delete_before(path: Path, limit_ns: float) -> None:
         lock.release()
 
 
-def _deletable_beside(path: Path) -> list[int]:
+def _deletable_in_other_journals(path: Path) -> list[int]:
     """Return the number of bytes that each other journal in this folder can free.
 
     Uses the current file sizes, because a journal may grow quickly.
     """
     sizes = []
-    for other, kept in _kept_bytes.copy().items():
+    for other, undeletable in _undeletable_bytes.copy().items():
         if other != path and other.parent == path.parent:
             with suppress(OSError):
-                sizes.append(max(0, other.stat().st_size - kept))
+                sizes.append(max(0, other.stat().st_size - undeletable))
     return sizes
 
 

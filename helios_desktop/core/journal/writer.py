@@ -124,7 +124,7 @@ class Writer:
         fold: int,
         first_seq: int | None = None,
         *,
-        unended: str = "",
+        crash_gap: str = "",
     ) -> None:
         """Start a new run with an empty state.
 
@@ -134,13 +134,13 @@ class Writer:
             program: The application version.
             fold: The `FOLD_VERSION` of the reducer that derives the events.
             first_seq: Sequence number of the first observation, greater than `last_seq`. Defaults to the next number.
-            unended: Gap reason to record if the previous run was killed, such as "the program ended before everything
+            crash_gap: Gap reason to record if the previous run was killed, such as "the program ended before everything
                 was written". If empty, no gap is recorded.
         """
         first_seq = self.last_seq + 1 if first_seq is None else first_seq
         with self._connection:
-            if unended:
-                self._write_gap_after_unended(started_ns, unended)
+            if crash_gap:
+                self._write_crash_gap(started_ns, crash_gap)
             self._insert_run(started_ns, first_seq, first_event, program, fold)
         self._load()
 
@@ -169,7 +169,7 @@ class Writer:
         """Merge the write-ahead log into the main file, so that the file can be copied on its own."""
         self._connection.execute("PRAGMA journal_mode = DELETE")
 
-    def describe(self, about: Mapping[str, str]) -> None:
+    def update_metadata(self, about: Mapping[str, str]) -> None:
         """Upsert entries in the `meta` table, such as "cluster" (the cluster name), "environment" and "sources"."""
         with self._connection:
             self._write_meta(about)
@@ -325,7 +325,7 @@ class Writer:
         """Record a gap after the last data received from the cluster, to be backfilled later."""
         execute = self._connection.execute
         while (run := execute("SELECT id, first_seq FROM run ORDER BY first_seq DESC LIMIT 1").fetchone()) is not None:
-            if self._has_answers(run[1]):
+            if self._has_responses(run[1]):
                 break
             # This run contains only connection attempts.
             delete_chunks(self._connection, run[1], self.last_seq)
@@ -338,7 +338,7 @@ class Writer:
         # Data that the gateway received at `until_ns` is already included in its checkpoint.
         self._write_gap(RecordingGap(since_ns, until_ns + 1, NOT_FETCHED, 0))
 
-    def _has_answers(self, first_seq: int) -> bool:
+    def _has_responses(self, first_seq: int) -> bool:
         """Return whether any cluster member responded at or after sequence number `first_seq`."""
         select = f"SELECT observations, {HEADER_COLUMNS} FROM chunk WHERE first_seq >= ?"  # noqa: S608 - trusted SQL
         return any(
@@ -351,7 +351,7 @@ class Writer:
         self._chunk = None
         self._connection.execute(PUT_GAP, astuple(gap))
 
-    def _write_gap_after_unended(self, until_ns: int, reason: str) -> None:
+    def _write_crash_gap(self, until_ns: int, reason: str) -> None:
         row = self._connection.execute(
             "SELECT coalesce((SELECT last_ns FROM chunk WHERE chunk.first_seq >= run.first_seq "
             "ORDER BY chunk.first_seq DESC LIMIT 1), run.started_ns), run.ended_ns "

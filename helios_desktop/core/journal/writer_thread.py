@@ -313,7 +313,7 @@ class WriterThread:
         self._retention = retention
         self._connect = connect
         self._lock = WriterLock(path)
-        self._is_ending = threading.Event()
+        self._stop_requested = threading.Event()
 
         self._connection: sqlite3.Connection | None = None
         self._writer: Writer | None = None
@@ -334,19 +334,19 @@ class WriterThread:
                 `OpenResult.BUSY` (another process is recording), this method returns at once.
         """
         try:
-            opening = self._open_first()
-            opened(opening)
-            if opening is OpenResult.BUSY:
+            result = self._open_first()
+            opened(result)
+            if result is OpenResult.BUSY:
                 return
 
             self._check_pages()
-            while not self._is_ending.is_set():
+            while not self._stop_requested.is_set():
                 if self._queue.wait(0.0 if self._is_retention_due() else IDLE_S):
                     batch_due_at = self._queue.waiting_since + self.interval_s
-                    self._is_ending.wait(max(0.0, batch_due_at - time.monotonic()))
+                    self._stop_requested.wait(max(0.0, batch_due_at - time.monotonic()))
                 self._delete_old_data()
                 if not self._write_waiting():
-                    self._is_ending.wait(RETRY_S)
+                    self._stop_requested.wait(RETRY_S)
             self._write_rest()
         finally:
             self._disconnect()
@@ -355,7 +355,7 @@ class WriterThread:
 
     def stop(self) -> None:
         """Ask the thread to flush pending items and exit. Does not block."""
-        self._is_ending.set()
+        self._stop_requested.set()
         self._queue.wake()
 
     # Opening
@@ -379,7 +379,7 @@ class WriterThread:
         """
         try:
             if self._connection is not None:
-                check_pages(self._connection, self._is_ending.is_set)
+                check_pages(self._connection, self._stop_requested.is_set)
         except FAILURES as error:
             self._fail(error)
             if is_damage(error):
@@ -422,9 +422,9 @@ class WriterThread:
         if writer.last_event >= first_event:
             raise SchemaError("the clock was ahead when this file was recorded: restart Helios Desktop")
 
-        writer.describe(self._run.about)
-        unended = "the program ended before everything was written"
-        writer.begin_run(started_ns, first_event, self._run.program, self._run.fold, unended=unended)
+        writer.update_metadata(self._run.about)
+        crash_gap = "the program ended before everything was written"
+        writer.begin_run(started_ns, first_event, self._run.program, self._run.fold, crash_gap=crash_gap)
         if self._started_ns is not None:
             gap_reason = "the earlier file was deleted or moved"
             writer.write([RecordingGap(self._started_ns, started_ns, gap_reason, self._last_seq)])
@@ -453,11 +453,11 @@ class WriterThread:
             if not isinstance(error, FAILURES):
                 self._attempts += 1
                 if self._attempts >= _MAX_ATTEMPTS:
-                    self._give_up_batch()
+                    self._discard_batch()
             return False
         return True
 
-    def _give_up_batch(self) -> None:
+    def _discard_batch(self) -> None:
         """Replace the observations in a repeatedly failing batch with a gap, so that later batches can be written."""
         times = [observation.received_ns for observation in _observations_in(self._unwritten)]
         if times:
@@ -510,12 +510,12 @@ class WriterThread:
             return
 
         self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
-        begun_s = time.thread_time()
+        started_s = time.thread_time()
         try:
             if self._retention.step(self._connection):
                 self._retain_at = 0.0
             else:
-                cpu_s = time.thread_time() - begun_s
+                cpu_s = time.thread_time() - started_s
                 skipped_intervals = min(cpu_s // _RETENTION_CPU_S, _MAX_INTERVALS - 1)
                 self._retain_at += skipped_intervals * RETENTION_INTERVAL_S
         except Exception as error:  # noqa: BLE001 - logged and retried

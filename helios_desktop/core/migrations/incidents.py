@@ -43,7 +43,7 @@ class _OldIncident(Struct):
     outage: dict[str, Any] | None = None
 
 
-def upgrade_fact(stored: SerializedBody) -> SerializedBody:
+def upgrade_body(stored: SerializedBody) -> SerializedBody:
     """Convert an event's body to the current format. Event rows are not versioned, so every step runs.
 
     Raises:

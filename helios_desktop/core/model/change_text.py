@@ -12,7 +12,7 @@ from helios_desktop.core.model.event import (
     LeaderLost,
     NodeReach,
     NodeRestarted,
-    fact_summary,
+    body_summary,
     sanitize_line,
     summary,
 )
@@ -22,7 +22,7 @@ from helios_desktop.core.model.text_utils import as_sentence
 from helios_protocol.messages import Malformed, PeerChange, Snapshot, StateChange, Unknown
 from helios_protocol.timestamps import NS
 
-_ADDED_WORDS: Final = {
+_UNINDEXED_WORDS: Final = {
     "snapshot": "took a at in",
     "state_change": "became",
     "peer_change": "was to from the cluster address a voter",
@@ -47,15 +47,15 @@ def was_leader_already(event: Event) -> bool:
     return isinstance(event.body, LeaderChange) and event.body.old_leader is None and event.after_ns is None
 
 
-def _words(event: Event, subject: str) -> tuple[str, str]:
+def _describe(event: Event, subject: str) -> tuple[str, str]:
     if isinstance(event.body, LeaderChange):
         return _in_term(f"{subject} {'was' if was_leader_already(event) else 'became'} leader", event.body.term)
-    words = _words_about_cluster(event.body, subject) or _words_about_contact(event, subject)
-    text = sanitize_line(fact_summary(event))
+    words = _describe_cluster_event(event.body, subject) or _describe_connection_event(event, subject)
+    text = sanitize_line(body_summary(event))
     return words or (text if subject in text else f"{subject}: {text}", "")
 
 
-def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
+def _describe_cluster_event(body: object, subject: str) -> tuple[str, str] | None:
     match body:
         case Snapshot(index=int(index)):
             size = "" if body.size_bytes is None else f": {size_text(body.size_bytes)}"
@@ -76,7 +76,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             return None
 
 
-def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
+def _describe_connection_event(event: Event, subject: str) -> tuple[str, str] | None:
     match event.type, event.body:
         case "node_unreachable", NodeReach(reason=reason, is_stopped=is_stopped):
             return (f"{subject} went down", "") if is_stopped else (f"{subject} became unreachable:", reason)
@@ -113,19 +113,19 @@ def subject_of(event: Event) -> str:
     return event.node or event.observer
 
 
-def is_worded_with(event_type: str, token: str) -> bool:
-    """Return whether `token` is a prefix of a word that `change_sentence` may add to this event type's summary."""
-    words = _ADDED_WORDS.get(event_type, "") if event_type in EVENT_TYPES else "sent the unknown type"
+def matches_unindexed_word(event_type: str, token: str) -> bool:
+    """Return whether `token` is a prefix of a word that `describe_change` may add to this event type's summary."""
+    words = _UNINDEXED_WORDS.get(event_type, "") if event_type in EVENT_TYPES else "sent the unknown type"
     return any(word.startswith(token) for word in words.split())
 
 
-def change_sentence(event: Event) -> tuple[str, str]:
+def describe_change(event: Event) -> tuple[str, str]:
     """Describe an event as (main text, detail), such as `("node1 became leader,", "term 5")`.
 
     The subject is `subject_of(event)`. If the detail is "", the main text ends with a full stop.
     """
     subject = subject_of(event)
-    what, more = _words(event, subject)
+    what, more = _describe(event, subject)
     what = sanitize_line(what)
     more = sanitize_line(f"{more} {BY_THEN}" if event.follows_gap else more)
     peer = event.body.peer_id if isinstance(event.body, PeerChange) else ""

@@ -223,13 +223,13 @@ class NodeReach(Struct, frozen=True, gc=False):
         Args:
             event_type: "node_unreachable", "node_reachable", "status_timeout" or "status_resumed".
         """
-        words = {
+        phrases = {
             "node_unreachable": "is unreachable",
             "node_reachable": "is reachable again",
             "status_timeout": "is not responding",
             "status_resumed": "is reporting again",
         }
-        return f"{self.node_id} {words.get(event_type, event_type)}" + (f": {self.reason}" if self.reason else "")
+        return f"{self.node_id} {phrases.get(event_type, event_type)}" + (f": {self.reason}" if self.reason else "")
 
     def record(self) -> dict[str, object]:
         """Return a JSON object with `node_id`, `reason` and `since` (RFC 3339 or None)."""
@@ -463,7 +463,7 @@ class Event(Struct, frozen=True, gc=False):
         return severity_of(self.type)
 
 
-_FACT_TYPES: Final = {fact.__name__: fact for fact in (*Body.__subclasses__(), *get_args(Fact)) if fact is not Body}
+_BODY_CLASSES: Final = {fact.__name__: fact for fact in (*Body.__subclasses__(), *get_args(Fact)) if fact is not Body}
 """Event body classes by name. The names are stored in recordings, so renaming a class changes the file format."""
 _encode: Final = msgspec.json.Encoder().encode
 
@@ -475,18 +475,18 @@ class SerializedBody(Struct, frozen=True, gc=False):
     body: msgspec.Raw
 
 
-def store_fact(fact: Fact) -> SerializedBody:
-    """Serialize an event body as its class name and JSON. See `restore_fact` for the inverse."""
+def serialize_body(fact: Fact) -> SerializedBody:
+    """Serialize an event body as its class name and JSON. See `deserialize_body` for the inverse."""
     return SerializedBody(type(fact).__name__, msgspec.Raw(_encode(fact)))
 
 
-def restore_fact(stored: SerializedBody) -> Fact:
-    """Deserialize an event body produced by `store_fact`.
+def deserialize_body(stored: SerializedBody) -> Fact:
+    """Deserialize an event body produced by `serialize_body`.
 
     Raises:
         msgspec.MsgspecError: The JSON is corrupt, or the body's type is unknown to this version.
     """
-    known: Any = _FACT_TYPES.get(stored.type)
+    known: Any = _BODY_CLASSES.get(stored.type)
     if known is None:
         raise msgspec.ValidationError(f"unknown type of event body: {stored.type!r}")
     fact: Fact = msgspec.json.decode(stored.body, type=known)
@@ -504,11 +504,11 @@ def summary(event: Event) -> str:
 
     `(by this time)` is appended if `event.follows_gap`.
     """
-    text = fact_summary(event)
+    text = body_summary(event)
     return sanitize_line(f"{text} {BY_THEN}" if event.follows_gap else text)
 
 
-def fact_summary(event: Event) -> str:
+def body_summary(event: Event) -> str:
     """Return the unsanitized summary of an event's body."""
     return message_summary(event.body) if isinstance(event.body, Body) else event.body.summary(event.type)
 

@@ -281,7 +281,7 @@ _UNKNOWN_TYPE: Final = EventType(
 BEGIN_TYPES: Final = frozenset({"incident", "outage", "incident_noted"})
 INCIDENT_TYPES: Final = BEGIN_TYPES | {"incident_changed", "incident_resolved"}
 """Event types that report an incident's start, updates and resolution."""
-PERIODIC_LEFT_OUT: Final = "Periodic messages, like status and latency, are left out."
+PERIODIC_OMITTED_NOTICE: Final = "Periodic messages, like status and latency, are left out."
 """Notice shown by `tail` and exports when they omit `PERIODIC_TYPES`."""
 
 

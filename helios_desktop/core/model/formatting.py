@@ -88,7 +88,7 @@ def amount_text(amount: float | None, unit: str = "") -> str:
     return with_unit(_MINUS + number if amount < 0 else number, unit)
 
 
-def sent_number_text(number: float | None) -> str:
+def precise_number_text(number: float | None) -> str:
     """Format a server-supplied number, like `99.96` or `1 204.5`.
 
     Uses six significant digits, or more if rounding would make a fraction look like an integer. None, NaN and infinity

@@ -29,10 +29,10 @@ KEPT_RUNNING_CLUE: Final = "kept_running"
 REPORTED_STOP_CLUE: Final = "stopped:reported"
 FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
-_ABOUT_DATA: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
-_ABOUT_WRITES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
+_DATA_CAUSES: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
+_WRITE_CAUSES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
 """Causes whose incident title already describes the impact on writes while the fault is ongoing."""
-_CAUSE_WORDS: Final = {
+_CAUSE_LABELS: Final = {
     "stopped": "down",
     "silent": "not responding",
     "disk_hangs": "hung disk",
@@ -418,7 +418,7 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     @property
     def cause_text(self) -> str:
         """A short description of the cause, such as `probably frozen`."""
-        cause = _CAUSE_WORDS.get(self.cause) or self.cause.replace("_", " ")
+        cause = _CAUSE_LABELS.get(self.cause) or self.cause.replace("_", " ")
         return f"probably {cause}" if self.is_probable else cause
 
     def record(self) -> dict[str, object]:
@@ -671,7 +671,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def writes_text(self) -> str:
         """A user-facing message describing the incident's impact on writes.
 
-        Examples are `Writes were slow.` and `Writes continued.` The text does not describe the periods in `outages`,
+        Examples are `Writes were slow.` and `Writes with_update.` The text does not describe the periods in `outages`,
         and is "" if nothing else is known.
         """
         if self.saw_outage and not self.outages:
@@ -690,13 +690,13 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     def summary(self, _event_type: str) -> str:
         """Return the summary from `text()`, including fault durations if the incident is closed."""
-        return self._worded(self.title.timed) if self.is_closed else self.text()
+        return self._format_summary(self.title.timed) if self.is_closed else self.text()
 
     def text(self) -> str:
         """Summarize the faults, any failover and the outage duration, most severe part first."""
-        return self._worded(self.title.present if self.over_ns is None else self.title.past)
+        return self._format_summary(self.title.present if self.over_ns is None else self.title.past)
 
-    def _worded(self, title: str) -> str:
+    def _format_summary(self, title: str) -> str:
         what, outage = self.clauses(title)
         if self.worst_outage:
             return f"{self.worst_outage}: {what}"
@@ -705,7 +705,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def data_risks(self) -> set[tuple[str, str]]:
         """The (cause, node) pairs of all findings that indicate actual or potential data loss."""
-        return {(span.cause, span.node) for span in self.spans if span.cause in _ABOUT_DATA}
+        return {(span.cause, span.node) for span in self.spans if span.cause in _DATA_CAUSES}
 
     @property
     def worst_outage(self) -> str:
@@ -714,7 +714,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         Data risks outrank outages. An outage that has ended only counts if it lasted at least `NOTICEABLE_S`.
         """
         outage = self.outage
-        is_about_data = any(fault.cause in _ABOUT_DATA for fault in self.faults)
+        is_about_data = any(fault.cause in _DATA_CAUSES for fault in self.faults)
         if outage is None or not outage.is_harmful or is_about_data:
             return ""
 
@@ -726,7 +726,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
         is_live_alarm = self.over_ns is None and self.severity is Severity.CRITICAL
         is_cluster_stopped = outage.is_lasting and outage.certainty is not Certainty.LOCAL
-        if is_live_alarm and is_cluster_stopped and self.cause not in _ABOUT_WRITES:
+        if is_live_alarm and is_cluster_stopped and self.cause not in _WRITE_CAUSES:
             return f"writes are {outage.verb}"
         return ""
 
@@ -740,8 +740,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             The title, including the new leader after a clear failover, and a description of the longest outage. The
             latter is "" if there was no outage, it is ongoing, or only some of the faults have ended.
         """
-        lasting_count = sum(fault.until_ns is None for fault in self.faults)
-        if 0 < lasting_count < len(self.faults):
+        ongoing_count = sum(fault.until_ns is None for fault in self.faults)
+        if 0 < ongoing_count < len(self.faults):
             return title, ""  # avoid attributing an earlier fault's effects to the ongoing fault
 
         has_led = any(fault.was_leader for fault in self.alike(self.faults[-1]))

@@ -540,7 +540,7 @@ class MemberReport(Struct, frozen=True, gc=False):
         return any(contact.quiet_ns is not None or contact.is_failing for contact in contacts)
 
     @property
-    def present_term(self) -> int | None:
+    def latest_term(self) -> int | None:
         """The latest reported Raft term, or None if there is none yet or the last role change omitted it."""
         return None if self.term is None else self.term.value
 
@@ -564,7 +564,7 @@ def with_status(report: MemberReport, status: MemberStatus, observation: Observa
     The role, the term and the status history are updated, and `stopped` and `timed_out` are cleared.
     """
     role = report.role if report.has_role(status.role) else Sourced(status.role, observation)
-    is_same_term = status.term is None or status.term == report.present_term
+    is_same_term = status.term is None or status.term == report.latest_term
     return replace(
         report,
         status=Sourced(status, observation),

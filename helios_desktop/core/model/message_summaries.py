@@ -21,7 +21,7 @@ from helios_protocol.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_protocol.sorting import name_order
+from helios_protocol.sorting import natural_sort_key
 from helios_protocol.timestamps import parse_duration
 
 
@@ -111,7 +111,7 @@ def _latency(latency: Latency) -> str:
     """Summarize latency per RPC type, falling back to per-peer values or `no latency reported`."""
     by_name = dict(latency.aggregated or {})
     if not by_name and latency.peers:
-        for name in sorted(latency.peers, key=name_order):
+        for name in sorted(latency.peers, key=natural_sort_key):
             peer = latency.peers[name]
             stats = peer.append_entries or peer.aggregated
             if stats is not None:

@@ -19,9 +19,9 @@ from helios_desktop.core.sources.net.retry import needs_user
 from helios_system.tasks import in_background
 from helios_system.timeouts import wait_at_most
 
-MEMBERS_WITHIN_S: Final = 10.0
+DISCOVERY_TIMEOUT_S: Final = 10.0
 """Time limit for member discovery, which happens after the second status message."""
-POLLED_INSTEAD: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
+POLLING_FALLBACK_CAUSES: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
 """Causes that fail a check step but still allow the gateway to be monitored by REST polling."""
 _STATUS_STEPS: Final = frozenset({CheckStep.STATUS, CheckStep.MEMBER_STATUS})
 _PASSWORD_STEPS: Final = frozenset({CheckStep.LOGIN, CheckStep.MEMBER_STATUS})
@@ -80,7 +80,7 @@ class ClusterCheck:
         return bool(self.working) and len(self.working) + len(down) == len(self.results)
 
     @property
-    def is_worth_watching(self) -> bool:
+    def should_monitor(self) -> bool:
         """Whether to monitor the cluster: at least one server works, or retrying could overcome all the failures.
 
         False if no server works and a failure needs action from the user, or if there are no results yet.
@@ -99,17 +99,17 @@ class ClusterCheck:
         To avoid locking the account, a password goes to one server at a time until a server accepts it. After a
         refusal, the remaining servers are not tested.
         """
-        is_proven = not self.config.credentials.has_login
+        is_password_accepted = not self.config.credentials.has_login
         async with asyncio.TaskGroup() as group:
             for address in self.config.addresses:
                 has_tried = asyncio.Event()
                 group.create_task(self._check(address, has_tried), name="check: server")
-                if not is_proven:
+                if not is_password_accepted:
                     await has_tried.wait()
                     results = self.results[address]
                     if any(result.cause is Cause.BAD_CREDENTIALS for result in self.failures.values()):
                         break
-                    is_proven = any(
+                    is_password_accepted = any(
                         result.step in _PASSWORD_STEPS and result.outcome is not Outcome.FAILED for result in results
                     )
         if self.is_ready:
@@ -136,7 +136,7 @@ class ClusterCheck:
 
         monitor.listen(on_observation)
         async with in_background(monitor.run(), "check: monitor"):
-            await wait_at_most(MEMBERS_WITHIN_S, is_complete.wait())
+            await wait_at_most(DISCOVERY_TIMEOUT_S, is_complete.wait())
             self.state = monitor.state
 
 
@@ -163,7 +163,9 @@ def _is_complete(state: ClusterState) -> bool:
 
 
 def _shows_status(result: CheckResult) -> bool:
-    return result.cause in POLLED_INSTEAD or (result.step in _STATUS_STEPS and result.outcome is not Outcome.FAILED)
+    return result.cause in POLLING_FALLBACK_CAUSES or (
+        result.step in _STATUS_STEPS and result.outcome is not Outcome.FAILED
+    )
 
 
 def _may_recover(failure: CheckResult) -> bool:

@@ -32,7 +32,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.net.http import CONNECT_TIMEOUT_S
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
-from helios_desktop.core.sources.net.proxies import proxy_of, through
+from helios_desktop.core.sources.net.proxies import proxy_of, proxy_suffix
 from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, client_certificate
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, find_rejection
@@ -44,11 +44,11 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import in_background
 
-METRICS_WITHIN_S: Final = 6.0
+METRICS_TIMEOUT_S: Final = 6.0
 """Time limit for the first metrics. They are polled every two seconds, and several ports may have to be tried."""
-CONNECTED_WITHIN_S: Final = 60.0
+STEP_TIMEOUT_S: Final = 60.0
 """Time limit for the login and WebSocket steps. The session itself times out sooner, with a specific reason."""
-PONG_WITHIN_S: Final = 3.0
+PONG_TIMEOUT_S: Final = 3.0
 MAX_CLOCK_SKEW_MS: Final = 1_000
 """Clock skew that triggers a warning. Times are displayed to the second, so any larger skew is visible."""
 
@@ -68,12 +68,12 @@ async def prepare_steps(
     Yields:
         A coroutine function per step. Run them in the order of `check_plan`, since they share a session.
     """
-    async with AsyncExitStack() as at_end:
+    async with AsyncExitStack() as exit_stack:
         if endpoint.credentials.has_login:
             # A session would use the token first, and the password would not be tested.
             endpoint = replace(endpoint, credentials=replace(endpoint.credentials, token=""))
 
-        session = WatchedSession(endpoint, now_ns, at_end)
+        session = ProbeSession(endpoint, now_ns, exit_stack)
         gateway = GatewayChecks(session, status_s, watch_s)
         member = MemberChecks(session, status_s)
         steps: dict[CheckStep, RunStep] = {
@@ -147,7 +147,7 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
         # The previous step showed that the port is open, unless there is a proxy.
         proxy = proxy_of(address)
         cause = Cause.NO_RESPONSE if proxy is None else Cause.TIMEOUT
-        detail = f"{address.host_and_port}: no TLS handshake in time{through(proxy)}"
+        detail = f"{address.host_and_port}: no TLS handshake in time{proxy_suffix(proxy)}"
         return _failed(Failure(cause, detail), address)
     except CONNECT_ERRORS as error:
         return _failed(await diagnose(error, address, tls), address)
@@ -157,7 +157,7 @@ async def try_tls(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
     transport.abort()
     if tls.skips_verify:
         return note(f"{version}. {NOT_VERIFIED}", NOT_VERIFIED_ADVICE)
-    return _about_certificate(f"{version} with a trusted certificate", certificate, now_ns)
+    return _certificate_result(f"{version} with a trusted certificate", certificate, now_ns)
 
 
 async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> StepConclusion:
@@ -184,16 +184,16 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: EpochNs) -> StepCon
         return _failed(failure, address)
     if not tls.cert_file:
         return ok("The server requires none.")
-    return _about_certificate("Accepted", client_certificate(tls), now_ns)
+    return _certificate_result("Accepted", client_certificate(tls), now_ns)
 
 
-class WatchedSession:
-    """A real session used to probe one server. Runs from `start` until `at_end` is closed.
+class ProbeSession:
+    """A real session used to probe one server. Runs from `start` until `exit_stack` is closed.
 
     Args:
         endpoint: The server.
         now_ns: Returns the current time.
-        at_end: The exit stack that stops the session.
+        exit_stack: The exit stack that stops the session.
 
     Attributes:
         state: The state after all observations so far.
@@ -203,7 +203,7 @@ class WatchedSession:
         last_error: The last server error or message parsing error, or "" if there was none.
     """
 
-    def __init__(self, endpoint: Endpoint, now_ns: Callable[[], EpochNs], at_end: AsyncExitStack) -> None:
+    def __init__(self, endpoint: Endpoint, now_ns: Callable[[], EpochNs], exit_stack: AsyncExitStack) -> None:
         self.endpoint = endpoint
         self.now_ns = now_ns
         self.state = ClusterState(now_ns=now_ns())
@@ -211,7 +211,7 @@ class WatchedSession:
         self.failure: Failure | None = None
         self.has_pushed_status = False
         self.last_error = ""
-        self._at_end = at_end
+        self._exit_stack = exit_stack
         self._changed = asyncio.Event()
 
     @property
@@ -228,20 +228,20 @@ class WatchedSession:
         address = self.endpoint.address
         options = SessionOptions(address.name, self._on_observation, self.now_ns)
         session = SOURCES[address.source].open_session(self.endpoint, options)
-        await self._at_end.enter_async_context(in_background(session.run(), "check: session"))
+        await self._exit_stack.enter_async_context(in_background(session.run(), "check: session"))
         return session
 
-    async def wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
-        """Wait up to `timeout_s` for `holds()` to become true, and return its final value.
+    async def wait_for(self, predicate: Callable[[], object], timeout_s: float) -> bool:
+        """Wait up to `timeout_s` for `predicate()` to become true, and return its final value.
 
         The predicate is evaluated immediately, after each observation, and once more at the end.
         """
         with suppress(TimeoutError):
             async with asyncio.timeout(timeout_s):
-                while not holds():
+                while not predicate():
                     self._changed.clear()
                     await self._changed.wait()
-        return bool(holds())
+        return bool(predicate())
 
     def _on_observation(self, observation: Observation) -> None:
         self.state, events = apply_observation(self.state, observation)
@@ -271,7 +271,7 @@ class GatewayChecks:
         watch_s: How long to count messages; 0 skips that step.
     """
 
-    def __init__(self, session: WatchedSession, status_s: float, watch_s: float) -> None:
+    def __init__(self, session: ProbeSession, status_s: float, watch_s: float) -> None:
         self._session = session
         self._status_s = status_s
         self._watch_s = watch_s
@@ -279,14 +279,14 @@ class GatewayChecks:
     async def try_login(self) -> StepConclusion:
         """Start the session and check the login. Call this before the other steps.
 
-        The step fails if the login fails or takes longer than `CONNECTED_WITHIN_S`. Only `try_socket` shows
+        The step fails if the login fails or takes longer than `STEP_TIMEOUT_S`. Only `try_socket` shows
         whether the gateway accepts the token. A supplied token that has expired produces a warning.
         """
         session = self._session
         source_session = await session.start()
         if isinstance(source_session, GatewaySession):
             source_session.poll(frozenset({Status}))  # if no status is pushed, the REST response shows why
-        if not await self._wait_for(lambda: Phase.CONNECTING in session.reached, CONNECTED_WITHIN_S):
+        if not await self._wait_for(lambda: Phase.CONNECTING in session.reached, STEP_TIMEOUT_S):
             return failed(session.failure or Failure(Cause.TIMEOUT))
 
         credentials = session.endpoint.credentials
@@ -306,12 +306,12 @@ class GatewayChecks:
         return ok(f"Using the given token (JWT), valid for {age_text(expires_ns - now_ns)}.")
 
     async def try_socket(self) -> StepConclusion:
-        """Wait up to `CONNECTED_WITHIN_S` for the session to open its WebSocket. Call `try_login` first to start it.
+        """Wait up to `STEP_TIMEOUT_S` for the session to open its WebSocket. Call `try_login` first to start it.
 
         A connection error or a timeout is returned as a failed result rather than raised.
         """
         session = self._session
-        if await self._wait_for(lambda: Phase.SYNCING in session.reached, CONNECTED_WITHIN_S):
+        if await self._wait_for(lambda: Phase.SYNCING in session.reached, STEP_TIMEOUT_S):
             return ok("WebSocket open.")
         return failed(session.failure or Failure(Cause.TIMEOUT))
 
@@ -347,12 +347,12 @@ class GatewayChecks:
         return ok("Documented API; all message types are pushed.")
 
     async def try_clock(self) -> StepConclusion:
-        """Wait up to `PONG_WITHIN_S` for the first reply to a ping. Call it after `try_socket`.
+        """Wait up to `PONG_TIMEOUT_S` for the first reply to a ping. Call it after `try_socket`.
 
         Returns:
             A result stating the clock skew. It is a warning if the skew is unknown or above `MAX_CLOCK_SKEW_MS`.
         """
-        await self._wait_for(lambda: self._session.observer.traffic.rtt_ns is not None, PONG_WITHIN_S)
+        await self._wait_for(lambda: self._session.observer.traffic.rtt_ns is not None, PONG_TIMEOUT_S)
         traffic = self._session.observer.traffic
         if traffic.rtt_ns is None:
             return note("Clock skew unknown: no reply to pings.")
@@ -378,13 +378,13 @@ class GatewayChecks:
         text = f"Received: {count_list}."
         if session.failure is None:
             return ok(text)
-        verdict = failed(session.failure)
-        return note(f"{text} {verdict.text}", verdict.advice, verdict.cause)
+        conclusion = failed(session.failure)
+        return note(f"{text} {conclusion.text}", conclusion.advice, conclusion.cause)
 
-    async def _wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
+    async def _wait_for(self, predicate: Callable[[], object], timeout_s: float) -> bool:
         """Wait until a condition holds. Return False on timeout, or if the connection fails first."""
-        await self._session.wait_for(lambda: holds() or self._session.failure, timeout_s)
-        return bool(holds())
+        await self._session.wait_for(lambda: predicate() or self._session.failure, timeout_s)
+        return bool(predicate())
 
 
 class MemberChecks:
@@ -395,7 +395,7 @@ class MemberChecks:
         status_s: How long to wait for the first status.
     """
 
-    def __init__(self, session: WatchedSession, status_s: float) -> None:
+    def __init__(self, session: ProbeSession, status_s: float) -> None:
         self._session = session
         self._status_s = status_s
 
@@ -444,9 +444,9 @@ class MemberChecks:
         return ok(text)
 
     async def try_metrics(self) -> StepConclusion:
-        """Wait up to `METRICS_WITHIN_S` for the member's first metrics, and warn if none arrive."""
+        """Wait up to `METRICS_TIMEOUT_S` for the member's first metrics, and warn if none arrive."""
         session = self._session
-        if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
+        if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_TIMEOUT_S, self._status_s)):
             return ok("Found. They show the disk, the database and the links between members.")
 
         port = session.endpoint.metrics_port
@@ -468,7 +468,7 @@ def _failed(failure: Failure, address: Address) -> StepConclusion:
     return failed(failure, server=SOURCES[address.source].reader.capabilities.server)
 
 
-def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> StepConclusion:
+def _certificate_result(result: str, certificate: X509 | None, now_ns: int) -> StepConclusion:
     if certificate is None:
         return ok(f"{result}.")
 

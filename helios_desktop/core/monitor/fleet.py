@@ -71,7 +71,7 @@ class OpenCluster:
     @property
     def is_seeding(self) -> bool:
         """Whether this is the demo cluster and it is still generating its simulated history."""
-        return self.demo is not None and self.config.past is not None and not self.is_ready.is_set()
+        return self.demo is not None and self.config.seed_history is not None and not self.is_ready.is_set()
 
     @property
     def names(self) -> ShortNames:
@@ -193,7 +193,7 @@ class Fleet:
     def _apply(self, opened: OpenCluster, config: ClusterConfig) -> None:
         """Apply new settings to the running monitor, or replace the monitor if it cannot be reconfigured."""
         is_retry = self._allow_typed_password(config)
-        continues = self._is_running(opened) and _try_to_continue(opened, config)
+        continues = self._is_running(opened) and _try_reconfigure(opened, config)
         is_insecure_once = config.is_insecure_once or opened.config.is_insecure_once
         opened.config = replace(config, former_addresses=opened.config.addresses, is_insecure_once=is_insecure_once)
         if continues:
@@ -248,7 +248,7 @@ class Fleet:
                 monitor.subscribe(opened.config.topics)
             monitor.listen_to_topics(keep_topics)
             if opened.monitor is not None and opened.journal == monitor.recording_path:
-                monitor.doubt = opened.monitor.doubt  # the journal may still mix two clusters
+                monitor.identity_warning = opened.monitor.identity_warning  # the journal may still mix two clusters
             opened.monitor = monitor
             opened.journal = monitor.recording_path
             opened.message = ""
@@ -310,38 +310,38 @@ def find_saved(clusters: Iterable[OpenCluster], saved_id: str) -> OpenCluster | 
     return next((cluster for cluster in clusters if cluster.config.saved_id == saved_id), None)
 
 
-def _merged(present: ClusterConfig, wanted: ClusterConfig) -> ClusterConfig:
+def _merged(current: ClusterConfig, requested: ClusterConfig) -> ClusterConfig:
     """Merge the settings of a cluster that is opened again with its current settings.
 
     Opening it by address alone preserves its name, other gateways and credentials.
     """
-    wanted = replace(wanted, topics=present.topics)
-    if wanted.saved_id:
-        return wanted
+    requested = replace(requested, topics=current.topics)
+    if requested.saved_id:
+        return requested
 
-    merged = present.with_addresses(wanted.addresses)
-    if wanted.credentials.is_anonymous and (present.saved_id or not present.credentials.is_anonymous):
+    merged = current.with_addresses(requested.addresses)
+    if requested.credentials.is_anonymous and (current.saved_id or not current.credentials.is_anonymous):
         return merged
-    if present.saved_id:
-        scope = present.scope | wanted.scope
-        return replace(merged, credentials=replace(wanted.credentials, scope=scope), read_credentials=None)
-    return wanted
+    if current.saved_id:
+        scope = current.scope | requested.scope
+        return replace(merged, credentials=replace(requested.credentials, scope=scope), read_credentials=None)
+    return requested
 
 
-def _try_to_continue(opened: OpenCluster, config: ClusterConfig) -> bool:
+def _try_reconfigure(opened: OpenCluster, config: ClusterConfig) -> bool:
     """Apply the settings to the running monitor. Return False if they need a new monitor."""
-    present = replace(opened.config, login_path=config.login_path)  # the path may have been discovered since
+    current = replace(opened.config, login_path=config.login_path)  # the path may have been discovered since
     monitor = opened.monitor
     if monitor is None:
-        return present == config
-    if present.saved_id != config.saved_id or not opened.is_ready.is_set():
+        return current == config
+    if current.saved_id != config.saved_id or not opened.is_ready.is_set():
         return False  # the cluster uses a different journal, or this monitor is already being replaced
     if monitor.reconfigure(config):
         return True
-    if present.named_like(config) != config or monitor.config.unapproved != config.unapproved:
+    if current.named_like(config) != config or monitor.config.unapproved != config.unapproved:
         return False
 
     # If nothing changed, keep any name that a recorder has sent.
-    if present != config or monitor.config.saved_id != config.saved_id:
+    if current != config or monitor.config.saved_id != config.saved_id:
         monitor.rename(config)
     return True

@@ -56,7 +56,7 @@ def key_of(config: ClusterConfig) -> ClusterKey:
 
 
 def parse_key(addresses: Iterable[str], saved_id: str = "") -> ClusterKey:
-    """Return the key that identifies a cluster, for example in `find_history`.
+    """Return the key that identifies a cluster, for example in `find_journal`.
 
     Args:
         addresses: Strings accepted by `parse_addresses`. Invalid entries are skipped.
@@ -75,7 +75,7 @@ def _owner(saved_id: str) -> str:
 
 
 @dataclass(frozen=True)
-class History:
+class JournalInfo:
     """Summary of a cluster's journal file.
 
     Attributes:
@@ -95,13 +95,13 @@ class History:
     error: str = ""
 
 
-def list_histories(folder: Path) -> list[History]:
+def list_journals(folder: Path) -> list[JournalInfo]:
     """List a folder's non-demo journals, including unreadable ones, most recent first. This call blocks."""
     paths = sorted(path for path in folder.glob(f"*{SUFFIX}") if not path.name.startswith(DEMO))
-    return sorted(filter(None, map(_read_history, paths)), key=lambda history: -history.last_ns)
+    return sorted(filter(None, map(_read_journal_info, paths)), key=lambda history: -history.last_ns)
 
 
-def _read_history(path: Path) -> History | None:
+def _read_journal_info(path: Path) -> JournalInfo | None:
     meta: Mapping[str, object]  # SQLite does not enforce the type of a column
     error = ""
     try:
@@ -125,19 +125,19 @@ def _read_history(path: Path) -> History | None:
     # A recorder's journal has no places, and in 0.5.0 they included all earlier addresses.
     if PLACES in about:
         places = places.intersection(about[PLACES].splitlines())
-    return History(path, ClusterKey(owner, places), about, *span_ns, error)
+    return JournalInfo(path, ClusterKey(owner, places), about, *span_ns, error)
 
 
-def find_history(histories: Iterable[History], key: ClusterKey) -> History | None:
+def find_journal(histories: Iterable[JournalInfo], key: ClusterKey) -> JournalInfo | None:
     """Return the most recent journal that matches a cluster, or None if there is no match.
 
-    `histories` must be ordered as by `list_histories`. A match by saved ID takes precedence over a match by address.
+    `histories` must be ordered as by `list_journals`. A match by saved ID takes precedence over a match by address.
     """
     matching = (history for history in histories if history.key.matches(key) and not is_set_aside(history.path))
     return min(matching, key=lambda history: bool(key.owner) and not history.key.owner, default=None)
 
 
-def choose_history(key: ClusterKey, default: Path) -> History:
+def choose_journal(key: ClusterKey, default: Path) -> JournalInfo:
     """Return the cluster's existing journal, or pick a path for a new one. Reads journals but creates no files.
 
     Args:
@@ -145,14 +145,14 @@ def choose_history(key: ClusterKey, default: Path) -> History:
         default: The path for a new journal, in the folder that is searched. If another journal has this path, a number
             is added to the name.
     """
-    histories = list_histories(default.parent)
-    if (own_history := find_history(histories, key)) is not None:
+    histories = list_journals(default.parent)
+    if (own_history := find_journal(histories, key)) is not None:
         return own_history
 
     # If a file's metadata is unreadable, match it by name. The writer will rename it and notify the user.
     taken_paths = {history.path for history in histories if any(history.key) or not history.error}
     paths = chain([default], (default.with_stem(f"{default.stem}_{number}") for number in count(2)))
-    return History(next(path for path in paths if path not in taken_paths), key, {})
+    return JournalInfo(next(path for path in paths if path not in taken_paths), key, {})
 
 
 def read_last_seen(path: Path) -> LastSeen | None:
@@ -173,7 +173,7 @@ def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
         now_ns: The current time.
         age_s: The age above which data is deleted.
     """
-    histories = [history for history in list_histories(folder) if not (history.error or is_set_aside(history.path))]
+    histories = [history for history in list_journals(folder) if not (history.error or is_set_aside(history.path))]
     spans = list[RunPart]()
     for history in histories:
         if not history.about.get(CLOCK_DIFFERS):

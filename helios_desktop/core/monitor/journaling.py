@@ -22,7 +22,7 @@ from helios_desktop.core.journal.writer_thread import OpenResult, RunInfo
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.journal_lookup import History, choose_history, key_of, read_last_seen
+from helios_desktop.core.monitor.journal_lookup import JournalInfo, choose_journal, key_of, read_last_seen
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.fetching import fetch_history
 from helios_desktop.core.recordings.recovery import checkpoint_crashed_run
@@ -47,7 +47,7 @@ def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
         now_ns: The current time, at which the run starts otherwise.
     """
     about = _names(config)
-    started_ns = now_ns if config.past is None else config.past.since_ns
+    started_ns = now_ns if config.seed_history is None else config.seed_history.since_ns
     return RunInfo(started_ns, program_version(), FOLD_VERSION, about)
 
 
@@ -82,7 +82,7 @@ async def watch(
 
     while True:
         default_path = journal_of(config, folder, now_ns())
-        history = await in_thread(partial(_history_of, config, default_path))
+        history = await in_thread(partial(_journal_info_of, config, default_path))
         await in_thread(partial(checkpoint_crashed_run, history.path))
         last_seen = await in_thread(partial(read_last_seen, history.path))
         steady_ns = make_clock(now_ns)
@@ -96,7 +96,7 @@ async def watch(
             folder=folder,
         )
 
-        run = replace(describe_run(config, steady_ns()), about=_describe(config, history))
+        run = replace(describe_run(config, steady_ns()), about=_metadata(config, history))
         appender = JournalAppender(history.path, run, limits=limits)
         try:
             if await appender.open() is OpenResult.BUSY:
@@ -109,11 +109,11 @@ async def watch(
                 await _run_until_unlocked(monitor, history.path)
             else:
                 monitor = make_monitor(appender=appender, last_seen=last_seen)
-                _keep_described(monitor, appender, history)
+                _sync_metadata(monitor, appender, history)
                 await _record(monitor, on_monitor)
         finally:
             await appender.close()
-        config = replace(monitor.config, past=None)
+        config = replace(monitor.config, seed_history=None)
 
 
 async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None]) -> None:
@@ -125,19 +125,19 @@ async def _record(monitor: Monitor, on_monitor: Callable[[Monitor], None]) -> No
         await monitor.close_recording()
 
 
-def _history_of(config: ClusterConfig, default: Path) -> History:
+def _journal_info_of(config: ClusterConfig, default: Path) -> JournalInfo:
     key = key_of(config)
     # Each demo is a new cluster. A recorder's clusters are identified by configured names, which other recorders share.
     if _is_own_demo(config) or config.is_unattended:
-        return History(default, key, {})
+        return JournalInfo(default, key, {})
     if config.former_addresses:
         key = key_of(replace(config, addresses=config.former_addresses))
     if config.begins_history:
         key = key._replace(places=frozenset())
-    return choose_history(key, default)
+    return choose_journal(key, default)
 
 
-def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
+def _metadata(config: ClusterConfig, history: JournalInfo) -> dict[str, str]:
     """Return the journal's `meta` entries. A saved cluster keeps its name even when it is opened by address."""
     key = key_of(config)
     if history.key.owner and history.key.owner != key.owner:
@@ -148,7 +148,7 @@ def _describe(config: ClusterConfig, history: History) -> dict[str, str]:
     return _names(config) | {OWNER: key.owner, PLACES: "\n".join(sorted(places))}
 
 
-def _keep_described(monitor: Monitor, appender: JournalAppender, history: History) -> None:
+def _sync_metadata(monitor: Monitor, appender: JournalAppender, history: JournalInfo) -> None:
     """Keep the journal's metadata in sync with the monitor.
 
     This records added addresses, and whether the servers' date differs from the local date, which retention relies on.
@@ -156,13 +156,13 @@ def _keep_described(monitor: Monitor, appender: JournalAppender, history: Histor
     config = monitor.config
     stored_differs: bool | None = None
 
-    def describe(observation: Observation, _events: tuple[Event, ...]) -> None:
+    def update_metadata(observation: Observation, _events: tuple[Event, ...]) -> None:
         nonlocal config, stored_differs
         if observation.kind is not Kind.TICK:
             return
         if monitor.config is not config:
             config = monitor.config
-            appender.describe(_describe(config, history))
+            appender.update_metadata(_metadata(config, history))
 
         offset_ns = _smallest_clock_offset_ns(monitor)
         if offset_ns is None:
@@ -170,9 +170,9 @@ def _keep_described(monitor: Monitor, appender: JournalAppender, history: Histor
         differs = offset_ns > DAY_S * NS
         if differs != stored_differs:
             stored_differs = differs
-            appender.describe({CLOCK_DIFFERS: "yes" if differs else ""})
+            appender.update_metadata({CLOCK_DIFFERS: "yes" if differs else ""})
 
-    monitor.listen(describe)
+    monitor.listen(update_metadata)
 
 
 def _smallest_clock_offset_ns(monitor: Monitor) -> int | None:

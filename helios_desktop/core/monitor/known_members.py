@@ -58,39 +58,41 @@ class KnownMembers:
         """Return the identity of the member last seen at each address, skipping invalid addresses."""
         found = {}
         for name, identity in self._members.items():
-            model = self._model_for(name)
+            template = self._template_for(name)
             try:
-                address = parse_address(str(model).removesuffix(model.name) + name)
+                address = parse_address(str(template).removesuffix(template.name) + name)
             except AddressError:
                 continue
             if address.name == name:
                 found[address] = identity
         return found
 
-    def _model_for(self, name: str) -> Address:
+    def _template_for(self, name: str) -> Address:
         """Return a template address with the scheme and user that were used to reach the named member."""
         addresses = self._config.addresses
         same_server = (address for address in addresses if name.startswith(f"{address.host_and_port}/"))
-        model = next(chain(same_server, (address for address in addresses if not address.is_ssh), addresses))
+        template = next(chain(same_server, (address for address in addresses if not address.is_ssh), addresses))
         # A member reached through a Unix socket may list its peers by host and port.
-        if model.is_socket and model.host.startswith(_SOCKET_STARTS) and not name.startswith(_SOCKET_STARTS):
-            return replace(model, is_socket=False)
-        return model
+        if template.is_socket and template.host.startswith(_SOCKET_STARTS) and not name.startswith(_SOCKET_STARTS):
+            return replace(template, is_socket=False)
+        return template
 
     def update(self, state: ClusterState) -> None:
         """Add responding members, and drop members that were removed or belong to another cluster."""
-        present = {}
+        responding = {}
         for observer in state.observers.values():
             if observer.freshness.is_stale or not observer.report.cluster_id:
                 continue
             if observer.node is not None and observer.node in state.members:
-                present[observer.name] = Identity(observer.report.cluster_id, state.members[observer.node].member_id)
-        if not present:
+                responding[observer.name] = Identity(observer.report.cluster_id, state.members[observer.node].member_id)
+        if not responding:
             return
 
-        cluster_id = next(iter(present.values())).cluster_id
-        silent = {Identity(cluster_id, member.member_id) for member in state.members.values()} - set(present.values())
-        members = {name: identity for name, identity in self._members.items() if identity in silent} | present
+        cluster_id = next(iter(responding.values())).cluster_id
+        silent = {Identity(cluster_id, member.member_id) for member in state.members.values()} - set(
+            responding.values()
+        )
+        members = {name: identity for name, identity in self._members.items() if identity in silent} | responding
         for address in self._config.addresses:
             members.pop(address.name, None)
 

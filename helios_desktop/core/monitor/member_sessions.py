@@ -28,9 +28,9 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.monitor.rate_limit import (
-    MAX_FOUND_SESSIONS,
+    MAX_DISCOVERED_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
-    TRIES_PER_MINUTE,
+    PROBES_PER_MINUTE,
     FixedWindowLimiter,
     journal_bytes,
 )
@@ -39,13 +39,13 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
-from helios_desktop.core.sources.net.retry import Retries
+from helios_desktop.core.sources.net.retry import RetryScheduler
 from helios_desktop.core.sources.poll_rate import PollRate
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.rejected_session import RejectedSession
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
 from helios_protocol.timestamps import NS, EpochNs
-from helios_system.tasks import error_name, keep_running, run_until_first_end
+from helios_system.tasks import error_name, keep_running, run_until_first_completed
 
 READ_CREDENTIALS_NS: Final = 5 * NS
 """Interval for checking for new credentials while a session is rejected."""
@@ -130,15 +130,15 @@ class MemberSessions:
         # Discovered members
         self._new_sessions = FixedWindowLimiter(NEW_SESSIONS_PER_MINUTE)
         self._has_too_many_members = False
-        self._tries = FixedWindowLimiter(TRIES_PER_MINUTE)
+        self._probe_limiter = FixedWindowLimiter(PROBES_PER_MINUTE)
         self._discovered: dict[str, str] = {}
         """Discovered members, keyed by session name. An address may previously have belonged to another member."""
-        self._may_recall = True
-        self._recalled: dict[str, Identity] = {}
+        self._may_try_cached = True
+        self._cached_members: dict[str, Identity] = {}
         """Members cached from an earlier launch and not yet confirmed by a member list, keyed by session name."""
 
         # Rejected sessions
-        self._retries = Retries(has_user=not owner.config.is_unattended)
+        self._retries = RetryScheduler(has_user=not owner.config.is_unattended)
         self._credentials_task: asyncio.Task[None] | None = None
         self._credentials_due_ns = 0
 
@@ -150,7 +150,7 @@ class MemberSessions:
     def start(self, group: asyncio.TaskGroup) -> None:
         """Start a session for each configured server that has none, as a task of `group`.
 
-        Sessions that are started later also run in `group`, until `start_no_more` is called.
+        Sessions that are started later also run in `group`, until `disable_new_sessions` is called.
         """
         self._group = group
         if self._owner.config.follows_members:
@@ -161,7 +161,7 @@ class MemberSessions:
                 if address.name not in self.by_name:
                     self._start_session(group, address.name, address, None)
 
-    def start_no_more(self) -> None:
+    def disable_new_sessions(self) -> None:
         """Prevent new sessions; running sessions continue. Call this before their task group exits."""
         self._group = None
 
@@ -288,7 +288,7 @@ class MemberSessions:
             while self.by_name.get(name) is session:  # otherwise its member was removed
                 limiter = self._limiters[name]
                 end = self._session_ends[name]
-                await run_until_first_end(session.run(), _raise_result(end))
+                await run_until_first_completed(session.run(), _raise_result(end))
                 if end.cancelled() or not end.done():
                     return
 
@@ -344,8 +344,8 @@ class MemberSessions:
             refused=self._refused,
             cluster=config.saved_id or config.address.name,
             on_members=self._watch_members,
-            earlier=self._recalled.get(name),
-            may_try=lambda: self._spend_one(self._tries, "member address probes"),
+            earlier=self._cached_members.get(name),
+            may_try=lambda: self._spend_one(self._probe_limiter, "member address probes"),
             relay_protocols=OFFERED_PROTOCOLS if can_be_relayed else (),
             on_relayed=self._on_relayed,
         )
@@ -365,9 +365,9 @@ class MemberSessions:
 
         A refused member can be retried later.
         """
-        if len(self.by_name) >= len(self._owner.config.addresses) + MAX_FOUND_SESSIONS:
+        if len(self.by_name) >= len(self._owner.config.addresses) + MAX_DISCOVERED_SESSIONS:
             if not self._has_too_many_members:
-                _log.warning("too many discovered members; connecting to only %d", MAX_FOUND_SESSIONS)
+                _log.warning("too many discovered members; connecting to only %d", MAX_DISCOVERED_SESSIONS)
             self._has_too_many_members = True
             return False
         return safe_name(name) == name and self._spend_one(self._new_sessions, "new members")
@@ -409,7 +409,7 @@ class MemberSessions:
         """Open sessions for newly discovered members, and stop the sessions of removed members."""
         if self._group is None:
             return
-        self._end_recall()
+        self._end_cache_fallback()
 
         nodes = {name: self._node_of(name) for name in self.by_name}
         for name, node in nodes.items():
@@ -439,7 +439,7 @@ class MemberSessions:
             return False
         return observer.is_down or observer.node not in {None, self._discovered[name]}
 
-    def recall_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
+    def try_cached_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
         """Fall back to the cached member addresses if all configured addresses are down. Happens at most once.
 
         A responding configured address takes precedence, because it may now point to a different cluster.
@@ -450,27 +450,27 @@ class MemberSessions:
         """
         if any(observation.kind is Kind.TICK for observation in observations):
             known.update(self._owner.state)
-        if not self._may_recall or self._group is None:
+        if not self._may_try_cached or self._group is None:
             return
 
         observers = (self._owner.state.observers.get(address.name) for address in self._owner.config.addresses)
         if all(observer is not None and observer.is_down for observer in observers):
-            self._may_recall = False
+            self._may_try_cached = False
             for address, identity in known.addresses().items():
                 if address.name not in self.by_name:
-                    self._recalled[address.name] = identity
+                    self._cached_members[address.name] = identity
                     self._start_session(self._group, address.name, address, None)
 
-    def _end_recall(self) -> None:
+    def _end_cache_fallback(self) -> None:
         """Stop failed sessions to cached addresses, now that a current member list is available."""
-        self._may_recall = False
-        for name in tuple(self._recalled):
+        self._may_try_cached = False
+        for name in tuple(self._cached_members):
             observer = self._owner.state.observers.get(name)
             if observer is None:
                 continue
             has_failed = observer.connection.phase in {Phase.BACKOFF, Phase.REJECTED}
             if has_failed or not observer.freshness.is_stale:
-                del self._recalled[name]
+                del self._cached_members[name]
             if has_failed and name in self.by_name:
                 self.stop(name)
 

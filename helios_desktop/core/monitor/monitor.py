@@ -66,7 +66,7 @@ TICK_OFFSET_NS: Final = 3 * NS // 10
 _SYSTEM_RANDOM: Final = random.SystemRandom()
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
-_PAST_SLICE: Final = 24
+_SEED_BATCH: Final = 24
 """Number of seed history observations per batch. Applying a batch takes about as long as one GUI frame."""
 _PROBE_S: Final = 0.1
 _STALL_NS: Final = NS
@@ -121,7 +121,7 @@ class Monitor:
             and label.
         clock: Converts monotonic time to the time that is displayed and recorded.
         poll_rate: The sessions' polling rate.
-        doubt: The latest event suggesting that this is a different cluster, if any.
+        identity_warning: The latest event suggesting that this is a different cluster, if any.
         feed: The active source of observations. A feed may replace itself with another.
     """
 
@@ -139,8 +139,8 @@ class Monitor:
         last_seen: LastSeen | None = None,
     ) -> None:
         """Initialize the monitor without connecting."""
-        self.doubt: Event | None = None
-        self._last_seen = last_seen if config.past is None else None
+        self.identity_warning: Event | None = None
+        self._last_seen = last_seen if config.seed_history is None else None
         self.config = config
         self.poll_rate = PollRate(config.slowdown, rng.random())
         self.clock = Clock(now_ns, wall_ns or now_ns)
@@ -149,7 +149,7 @@ class Monitor:
         if appender is not None:
             started_ns = appender.started_ns
         else:
-            started_ns = now_ns() if config.past is None else config.past.since_ns
+            started_ns = now_ns() if config.seed_history is None else config.seed_history.since_ns
         log = _make_event_log(config, appender)
         self._projection = ClusterProjection(ClusterState(now_ns=started_ns), log, SeriesStore())
         self._journal = None if appender is None else ProjectionWriter(appender, self._projection)
@@ -168,7 +168,7 @@ class Monitor:
             on_observation=self._on_observation,
             on_relayed=self._on_relayed,
         )
-        self._past_observers: set[str] = set()
+        self._seed_observers: set[str] = set()
         """Observers from the seed history whose live session is still connecting.
 
         The handover is silent unless the connection fails.
@@ -228,15 +228,15 @@ class Monitor:
         return checkpoint_of(self._projection, {})
 
     async def apply_seed_history(self) -> None:
-        """Apply and record the demo's seed history (`config.past`), if there is any.
+        """Apply and record the demo's seed history (`config.seed_history`), if there is any.
 
         Yields to the event loop between batches. Listeners are not called, so the history triggers no alerts. `run`
         does this automatically; call it earlier only if the state is needed before connecting.
         """
-        if self.config.past is not None:
-            await self._apply_past(self.config.past.catch_up())
+        if self.config.seed_history is not None:
+            await self._apply_seed_observations(self.config.seed_history.catch_up())
 
-    async def _finish_past(self, past: SeedHistory) -> None:
+    async def _finish_seed_history(self, seed_history: SeedHistory) -> None:
         """Extend the demo's history until the event loop is responsive, then switch to real time.
 
         On a slow machine, the GUI's first frames block the loop for many seconds. In real time, that would be
@@ -244,18 +244,18 @@ class Monitor:
         """
         is_stalled = True
         while is_stalled:
-            await self._apply_past(past.catch_up())
+            await self._apply_seed_observations(seed_history.catch_up())
             started_ns = self.clock.steady_ns()
             await asyncio.sleep(_PROBE_S)
             is_stalled = self.clock.steady_ns() - started_ns >= _STALL_NS
-        await self._apply_past(past.observations)
+        await self._apply_seed_observations(seed_history.observations)
 
-    async def _apply_past(self, past: Iterator[Observation]) -> None:
-        while observations := list(islice(past, _PAST_SLICE)):
-            batch = self._fold(observations)
+    async def _apply_seed_observations(self, seed_history: Iterator[Observation]) -> None:
+        while observations := list(islice(seed_history, _SEED_BATCH)):
+            batch = self._apply_batch(observations)
             if self._journal is not None:
                 self._journal.record(batch)
-            self._past_observers = set(self.state.observers)
+            self._seed_observers = set(self.state.observers)
             await asyncio.sleep(0)
 
     async def run(self) -> None:
@@ -264,8 +264,8 @@ class Monitor:
         Connection failures appear in `state`, and are not raised. An internal error, such as an exception from a
         listener, ends the call with an `ExceptionGroup`. Call `close_recording` afterwards.
         """
-        if self.config.past is not None:
-            await self._finish_past(self.config.past)
+        if self.config.seed_history is not None:
+            await self._finish_seed_history(self.config.seed_history)
         if self.config.throttle is not None:
             await self.config.throttle.wait_for_start()
 
@@ -294,7 +294,7 @@ class Monitor:
             finally:
                 # An exiting task group accepts no new tasks, but frames may still arrive.
                 self._group = None
-                self._sessions.start_no_more()
+                self._sessions.disable_new_sessions()
 
     def _follow_throttle(self) -> None:
         throttle = self.config.throttle
@@ -414,9 +414,9 @@ class Monitor:
         """Pass a local observation to the feed, converting its timestamp from the monotonic clock."""
         if observation.kind is Kind.CONNECTION:
             observation = self._sessions.on_connection(observation)
-            if observation.observer in self._past_observers and connection_change(observation).phase in _CONNECTING:
+            if observation.observer in self._seed_observers and connection_change(observation).phase in _CONNECTING:
                 return
-            self._past_observers.discard(observation.observer)
+            self._seed_observers.discard(observation.observer)
         self.feed.on_observation(self.clock.convert(observation))
 
     def _on_relayed(self, text: str) -> None:
@@ -448,7 +448,7 @@ class Monitor:
         if self._failure_task is None:
             self._failure_task = self._group.create_task(_raise(error))
 
-    def _fold(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
+    def _apply_batch(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
         """Apply observations to the projection, skipping any that raise if their session can be restarted."""
         batch: list[RecordedObservation] = []
         for observation in observations:
@@ -469,7 +469,7 @@ class Monitor:
 
         projection = self._projection
         before = self.state
-        batch = self._fold(observations)
+        batch = self._apply_batch(observations)
         self._sessions.spend(batch)
 
         try:
@@ -487,7 +487,7 @@ class Monitor:
         if before.nodes is not projection.state.nodes:
             self._sessions.follow_members()
         if self._known_members is not None:
-            self._sessions.recall_members(self._known_members, observations)
+            self._sessions.try_cached_members(self._known_members, observations)
 
     def _react_to_events(self, batch: Sequence[RecordedObservation]) -> None:
         for recorded in batch:
@@ -495,7 +495,7 @@ class Monitor:
                 if event.type == "node_reachable":
                     self._sessions.reconnect_to(event.node)
                 if event.type in OTHER_CLUSTER:
-                    self.doubt = event
+                    self.identity_warning = event
 
     def _drop_old_samples(self) -> None:
         """Evict old graph samples, keeping any that the next checkpoint still has to record."""

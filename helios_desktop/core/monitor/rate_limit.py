@@ -11,13 +11,13 @@ from helios_desktop.core.model.observation import MONITOR
 from helios_protocol.message_types import PERIODIC_TYPES
 from helios_protocol.timestamps import MINUTE_NS, NS
 
-MAX_FOUND_SESSIONS: Final = 16
+MAX_DISCOVERED_SESSIONS: Final = 16
 """Maximum number of sessions for discovered members.
 
 Each session has its own limits, and a single server could pose as many members.
 """
-NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_FOUND_SESSIONS
-TRIES_PER_MINUTE: Final = 200
+NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_DISCOVERED_SESSIONS
+PROBES_PER_MINUTE: Final = 200
 """Maximum number of connections per minute for probing members' candidate addresses."""
 _LINE_BYTES: Final = 100
 _ROW_BYTES: Final = 400

@@ -11,13 +11,13 @@ from typing import Final
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES, DamagedError
-from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader, unreadable
+from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader, unreadable_error
 from helios_desktop.core.journal.manifest import Manifest, read_manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.saving import reanalyze, rebuild
-from helios_desktop.core.recordings.seek import EmptyError
+from helios_desktop.core.recordings.seek import EmptyRecordingError
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -30,13 +30,15 @@ _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
 _MAX_ADDRESSES: Final = 1_000
 """Maximum number of addresses to parse. No real cluster has this many, but a malicious file may list millions."""
 
-_EARLIER: Final = "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze re-evaluates them."
-_LATER: Final = "Recorded by a later version: update Helios Desktop to see all that it found."
-_COPY: Final = "This is a temporary copy: save it as a recording to keep it and any notes that you add."
+_OLDER_VERSION_NOTICE: Final = (
+    "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze re-evaluates them."
+)
+_NEWER_VERSION_NOTICE: Final = "Recorded by a later version: update Helios Desktop to see all that it found."
+_COPY_NOTICE: Final = "This is a temporary copy: save it as a recording to keep it and any notes that you add."
 
 
 @dataclass(frozen=True)
-class _Readable:
+class _ReplayFile:
     """A file that can be replayed: the recording, or a rebuilt copy of it.
 
     Attributes:
@@ -52,9 +54,9 @@ class _Readable:
     remark: str = ""
 
 
-RunJob = Callable[[Callable[[Progress], _Readable]], Awaitable[_Readable]]
+RunJob = Callable[[Callable[[Progress], _ReplayFile]], Awaitable[_ReplayFile]]
 """Callback that runs the slow part of loading in a thread, optionally showing its progress."""
-_SILENTLY: Final[RunJob] = partial(run_with_progress, progress=lambda _done: None)
+_WITHOUT_PROGRESS: Final[RunJob] = partial(run_with_progress, progress=lambda _done: None)
 
 
 class RecordingLoader:
@@ -72,7 +74,7 @@ class RecordingLoader:
         self._copies = 0
 
     async def open(
-        self, path: Path, now_ns: EpochNs, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
+        self, path: Path, now_ns: EpochNs, *, reanalyzes: bool = False, run: RunJob = _WITHOUT_PROGRESS
     ) -> tuple[Replay, str]:
         """Open a recording as a `Replay` positioned at its end.
 
@@ -92,7 +94,7 @@ class RecordingLoader:
         """
         find = partial(self._rebuild, write=reanalyze) if reanalyzes else self._find_readable
 
-        def work(progress: Progress) -> _Readable:
+        def work(progress: Progress) -> _ReplayFile:
             try:
                 return find(path, now_ns, progress)
             except (RecordingError, sqlite3.OperationalError):
@@ -104,44 +106,44 @@ class RecordingLoader:
         config = replace(config_of_recording(found.manifest, path), remark=found.remark)
         try:
             replay = await open_replay(found.path, config)
-        except EmptyError:
+        except EmptyRecordingError:
             raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:
-            raise unreadable(path, error) from error
+            raise unreadable_error(path, error) from error
         return replay, found.warning
 
-    def _find_readable(self, path: Path, now_ns: int, progress: Progress) -> _Readable:
+    def _find_readable(self, path: Path, now_ns: int, progress: Progress) -> _ReplayFile:
         try:
             with open_reader(path) as reader:
                 if reader.lacks_events():
                     return self._rebuild(path, now_ns, progress)
                 if _is_intact(reader):
-                    readable = _Readable(path, read_manifest(reader))
-                    remark = version_remark(reader)
-                    return replace(readable, warning=remark) if remark == _LATER else readable
+                    readable = _ReplayFile(path, read_manifest(reader))
+                    remark = version_notice(reader)
+                    return replace(readable, warning=remark) if remark == _NEWER_VERSION_NOTICE else readable
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
 
         copy = self._rebuild(path, now_ns, progress)
-        return replace(copy, warning=f"{path} is damaged. {_COPY}", remark="")
+        return replace(copy, warning=f"{path} is damaged. {_COPY_NOTICE}", remark="")
 
     def _rebuild(
         self, path: Path, now_ns: int, progress: Progress, write: Callable[..., Manifest] = rebuild
-    ) -> _Readable:
+    ) -> _ReplayFile:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
         manifest = write(path, target, now_ns, progress=progress)
-        return _Readable(target, manifest, remark=f"Reanalyzed. {_COPY}")
+        return _ReplayFile(target, manifest, remark=f"Reanalyzed. {_COPY_NOTICE}")
 
 
-def version_remark(reader: JournalReader) -> str:
+def version_notice(reader: JournalReader) -> str:
     """Return a user-facing notice if any run was recorded with a different `FOLD_VERSION`, or "" otherwise."""
     others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
     if not others:
         return ""
     if max(others) > FOLD_VERSION:
-        return _LATER
-    return _EARLIER
+        return _NEWER_VERSION_NOTICE
+    return _OLDER_VERSION_NOTICE
 
 
 def _is_intact(reader: JournalReader) -> bool:

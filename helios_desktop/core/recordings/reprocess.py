@@ -158,7 +158,7 @@ class RunWriter:
         writer: The writer for the target file. The caller is responsible for `begin_run` and `end_run`.
         projection: The projection to update in place.
         on_progress: Called after each batch with the number of observations and checkpoints in it.
-        states_every: The number of observations between two checkpoints.
+        checkpoint_every: The number of observations between two checkpoints.
     """
 
     def __init__(
@@ -166,12 +166,12 @@ class RunWriter:
         writer: Writer,
         projection: ClusterProjection,
         on_progress: Callable[[int], None],
-        states_every: int = CHECKPOINT_EVERY,
+        checkpoint_every: int = CHECKPOINT_EVERY,
     ) -> None:
         self._writer = writer
         self._projection = projection
         self._on_progress = on_progress
-        self._states_every = states_every
+        self._checkpoint_every = checkpoint_every
         self._stored_versions: Versions = {}
         self._waiting: list[Item] = []
         self._count = 0
@@ -191,7 +191,7 @@ class RunWriter:
             check_cancelled()
             self._waiting.append(self._projection.apply(observation))
             self._count += 1
-            if self._count % self._states_every == 0:
+            if self._count % self._checkpoint_every == 0:
                 self.add_checkpoint()
             if len(self._waiting) >= _BATCH:
                 self._write()
@@ -218,7 +218,7 @@ def write_run(writer: Writer, meta: Mapping[str, str], observations: Sequence[Ob
     """
     started_ns = observations[0].received_ns
     projection = blank_projection(started_ns, 1)
-    writer.describe(meta)
+    writer.update_metadata(meta)
     writer.begin_run(started_ns, projection.log.start, program_version(), FOLD_VERSION)
 
     run = RunWriter(writer, projection, on_progress=lambda _count: None)
@@ -249,14 +249,14 @@ def reprocess_slices(
 def _write(writer: Writer, reader: JournalReader, part: TimeSlice, on_progress: OnProgress) -> None:
     run = part.run
     projection = blank_projection(run.started_ns, run.first_event)
-    if part.is_begun:
+    if part.starts_mid_run:
         projection = slice_start(reader, part, on_progress).projection()
     writer.begin_run(run.started_ns, projection.log.start, run.program, FOLD_VERSION, part.first_seq)
-    refold = RunWriter(writer, projection, on_progress)
-    if part.is_begun:
-        refold.add_checkpoint()
-    refold.add(observation for _seq, observation in reader.observations(part.first_seq - 1, part.last_seq))
-    refold.finish()
-    ended_ns = run.ended_ns if part.is_ended else part.last_ns
+    run_writer = RunWriter(writer, projection, on_progress)
+    if part.starts_mid_run:
+        run_writer.add_checkpoint()
+    run_writer.add(observation for _seq, observation in reader.observations(part.first_seq - 1, part.last_seq))
+    run_writer.finish()
+    ended_ns = run.ended_ns if part.reaches_run_end else part.last_ns
     if ended_ns is not None:
         writer.end_run(ended_ns)

@@ -77,14 +77,16 @@ def save(
         reader = stack.enter_context(_reading(source, target))
         slices = time_slices(reader, within)
         if not slices:
-            raise NothingRecordedError(_empty(source, has_bounds=since_ns is not None or until_ns is not None))
+            raise NothingRecordedError(
+                _no_data_message(source, has_bounds=since_ns is not None or until_ns is not None)
+            )
         work = Progress(_size(slices), progress)
         parts = [copy_part_of(reader, time_slice, work.advance) for time_slice in slices]
         new = stack.enter_context(new_recording(target))
         _copy(new, reader, parts, work)
         _copy_gaps_and_notes(new, reader, parts, within)
-        Writer(new.connection).describe(cluster_meta(reader.meta()))
-        return _finished(new, now_ns, work)
+        Writer(new.connection).update_metadata(cluster_meta(reader.meta()))
+        return _finish(new, now_ns, work)
 
 
 def concatenate(
@@ -122,8 +124,8 @@ def concatenate(
             copied.append((reader, part))
         for reader in readers:
             _copy_gaps_and_notes(new, reader, [part for source, part in copied if source is reader], TimeWindow())
-        Writer(new.connection).describe(cluster_meta(copied[-1][0].meta()))
-        return _finished(new, now_ns, work)
+        Writer(new.connection).update_metadata(cluster_meta(copied[-1][0].meta()))
+        return _finish(new, now_ns, work)
 
 
 RunKey = tuple[int, str]
@@ -180,7 +182,7 @@ def _copy_gaps_and_notes(new: NewFile, reader: JournalReader, parts: Sequence[Co
         copy_notes(new.connection, notes_within(reader, within), parts)
 
 
-def _finished(new: NewFile, now_ns: EpochNs, work: Progress) -> Manifest:
+def _finish(new: NewFile, now_ns: EpochNs, work: Progress) -> Manifest:
     manifest = new.finish(now_ns)
     work.finish()
     return manifest
@@ -191,7 +193,7 @@ def _size(slices: Sequence[TimeSlice]) -> int:
     return sum(time_slice.observations for time_slice in slices)
 
 
-def _empty(source: Path, *, has_bounds: bool) -> str:
+def _no_data_message(source: Path, *, has_bounds: bool) -> str:
     if has_bounds:
         return f"Nothing to save: {source} has no data in this time range. Choose another one."
     return f"Nothing to save: {source} has no data yet."
@@ -218,7 +220,7 @@ def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPr
     Raises:
         RecordingError: The recording is damaged.
     """
-    if not time_slice.is_begun:
+    if not time_slice.starts_mid_run:
         return CopyPart(time_slice, time_slice.run.first_event)
     with reading(reader.path):
         states = start_checkpoints(reader, time_slice, on_progress)
@@ -320,9 +322,9 @@ def rebuild(
             work = Progress(_size(slices), progress)
             writer = Writer(new.connection)
             reprocess_slices(writer, reader, slices, work.advance)
-            writer.describe(cluster_meta(reader.meta()))
+            writer.update_metadata(cluster_meta(reader.meta()))
         _detach_notes(new)
-        return _finished(new, now_ns, work)
+        return _finish(new, now_ns, work)
 
 
 def _detach_notes(new: NewFile) -> None:

@@ -43,7 +43,7 @@ SAMPLED_CHECKPOINTS: Final = 200
 """Number of checkpoints to restore graphs from. Covers about five hours for three nodes, which fills a series."""
 
 
-class EmptyError(Exception):
+class EmptyRecordingError(Exception):
     """The recording has no observations."""
 
 
@@ -100,12 +100,12 @@ def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> Replay
         checkpoints: The number of checkpoints to restore the series from, or 0 for enough to fill them.
 
     Raises:
-        EmptyError: The recording has no run.
+        EmptyRecordingError: The recording has no run.
         sqlite3.Error: The file cannot be read.
     """
     runs = reader.runs()
     if not runs:
-        raise EmptyError
+        raise EmptyRecordingError
     run = run_of(runs, seq)
     restored = restore_checkpoint(reader, run, seq)
     if restored is None:
@@ -129,7 +129,7 @@ def state_at(reader: JournalReader, run: RunRow, seq: int) -> ClusterState:
         sqlite3.Error: The file cannot be read.
     """
     state, position = _start_for(reader, run, seq)
-    return _folded(state, replay_steps(reader, run, position, seq))
+    return _replay(state, replay_steps(reader, run, position, seq))
 
 
 def members_at(reader: JournalReader, seq: int, known: tuple[ClusterState, int] | None = None) -> ClusterState:
@@ -153,7 +153,7 @@ def members_at(reader: JournalReader, seq: int, known: tuple[ClusterState, int] 
     state = replace(
         state, open_incidents=(), leaderships=state.leaderships[-_RECENT:], outages=state.outages[-_RECENT:]
     )
-    return _folded(state, (ReplayStep(observation, ()) for _seq, observation in reader.observations(position, seq)))
+    return _replay(state, (ReplayStep(observation, ()) for _seq, observation in reader.observations(position, seq)))
 
 
 def _start_for(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, int]:
@@ -162,7 +162,7 @@ def _start_for(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterSta
     return restored[0], restored[1].seq
 
 
-def _folded(state: ClusterState, steps: Iterable[ReplayStep]) -> ClusterState:
+def _replay(state: ClusterState, steps: Iterable[ReplayStep]) -> ClusterState:
     for step in steps:
         state, _events = with_repair(
             partial(apply_as_recorded, observation=step.observation, stored=step.events), state
@@ -226,13 +226,13 @@ def state_at_time(reader: JournalReader, at_ns: EpochNs) -> ClusterState:
         at_ns: The time to seek to. Times before the recording are clamped to its start.
 
     Raises:
-        EmptyError: The recording has no observations.
+        EmptyRecordingError: The recording has no observations.
         sqlite3.Error: The file cannot be read.
     """
     span_ns = reader.span_ns()
     runs = reader.runs()
     if span_ns is None or not runs:
-        raise EmptyError
+        raise EmptyRecordingError
     # The first sequence number is not necessarily 1, because retention deletes the oldest observations.
     seq = reader.seq_at(max(at_ns, span_ns[0]))
     return state_at(reader, run_of(runs, seq), seq)

@@ -57,8 +57,8 @@ def parse_address(text: str) -> Address:
     if _SECRET_KEY.search(text) is not None:
         raise AddressError("An address must not contain a token or password: remove it, and log in instead.")
 
-    host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracketed(text))
-    path = _prefix(path)
+    host, port, path = split_location(text[explicit.end() :] if explicit is not None else _bracket_ipv6(text))
+    path = _path_prefix(path)
     if source is not None:
         scheme: Scheme = "https" if name == f"{source.name}s" else "http"
         return Address(scheme, host, port or source.default_port, path, source.name, is_plain=name.endswith("+http"))
@@ -138,7 +138,7 @@ def is_link(text: str) -> bool:
     return text.strip().lower().startswith(_LINK_SCHEME)
 
 
-def address_in(link: str) -> str:
+def parse_link(link: str) -> str:
     """Extract `HOST:PORT` from a `helios://HOST:PORT` link, or raise `LinkError` if the link is invalid.
 
     Links are untrusted: always show the address and ask for confirmation before connecting.
@@ -154,7 +154,7 @@ def address_in(link: str) -> str:
     raise LinkError("Invalid link: it must be helios://HOST:PORT, without username, password, path or query.")
 
 
-def _bracketed(text: str) -> str:
+def _bracket_ipv6(text: str) -> str:
     zoned = _ZONED.fullmatch(text)
     if zoned is not None:
         return f"[{zoned[1]}]{zoned[2] or ''}"
@@ -164,7 +164,7 @@ def _bracketed(text: str) -> str:
         return text
 
 
-def _prefix(path: str) -> str:
+def _path_prefix(path: str) -> str:
     path = path.rstrip("/")
     api_paths = (known for source in SOURCES.values() for known in source.api_paths)
     api_path = next((known for known in api_paths if path.endswith(known)), "")

@@ -42,24 +42,24 @@ class PollRate:
     """Polling rate shared by a cluster's sessions, which `follow` reduces under overload.
 
     Args:
-        least: Minimum `slowdown`, used when there is no overload. 1 is the normal rate.
+        min_slowdown: Minimum `slowdown`, used when there is no overload. 1 is the normal rate.
         rank: Value in [0, 1). Clusters with a higher rank are slowed first.
 
     Attributes:
         slowdown: Polling period multiplier. Always a power of two, so that polls stay aligned.
-        promised: Slowdown reported by sessions. It increases with `slowdown`, but only decreases once the latest
+        reported_slowdown: Slowdown reported by sessions. It increases with `slowdown`, but only decreases once the latest
             reports reflect the faster rate.
     """
 
-    def __init__(self, least: int = 1, rank: float = 0.0) -> None:
-        self._least = least
-        self.slowdown = least
-        self.promised = least
+    def __init__(self, min_slowdown: int = 1, rank: float = 0.0) -> None:
+        self._min_slowdown = min_slowdown
+        self.slowdown = min_slowdown
+        self.reported_slowdown = min_slowdown
         self._rank = rank
-        self._promised_until_ns = 0
+        self._settled_ns = 0
 
     def follow(self, level: float, now_ns: int, *, is_stable: bool) -> None:
-        """Update `slowdown` and `promised`. Call this about once per second.
+        """Update `slowdown` and `reported_slowdown`. Call this about once per second.
 
         Args:
             level: The current `Throttle.level`.
@@ -69,9 +69,9 @@ class PollRate:
         """
         doublings = int(max(0.0, level if is_stable else level - STABLE_LEVELS) + self._rank)
         old_slowdown = self.slowdown
-        self.slowdown = min(self._least << doublings, MAX_SLOWDOWN)
+        self.slowdown = min(self._min_slowdown << doublings, MAX_SLOWDOWN)
 
         if self.slowdown < old_slowdown:
-            self._promised_until_ns = now_ns + self.promised * _SETTLING_NS
-        if self.slowdown > self.promised or now_ns >= self._promised_until_ns:
-            self.promised = self.slowdown
+            self._settled_ns = now_ns + self.reported_slowdown * _SETTLING_NS
+        if self.slowdown > self.reported_slowdown or now_ns >= self._settled_ns:
+            self.reported_slowdown = self.slowdown

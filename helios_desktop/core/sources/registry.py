@@ -7,7 +7,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
-from helios_desktop.core.sources.net.address import OTHER_PORTS, Address
+from helios_desktop.core.sources.net.address import PLUGIN_PORTS, Address
 from helios_desktop.core.sources.net.proxies import PROXY_FINDERS
 from helios_desktop.core.sources.readers import READERS
 from helios_desktop.core.sources.source import MemberSource, Source
@@ -23,7 +23,7 @@ def add_source(source: Source) -> None:
     """Register a source and its reader globally, replacing any source with the same name."""
     SOURCES[source.name] = source
     READERS[source.name] = source.reader
-    OTHER_PORTS.update(source.ports)
+    PLUGIN_PORTS.update(source.ports)
     if source.find_proxy is not None:
         PROXY_FINDERS[source.name] = source.find_proxy
 

@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 from typing import IO, Final, Self
 
-from helios_desktop.core.system.files import LOCK, PARTS, is_locked, temporary_sibling
+from helios_desktop.core.system.files import DATABASE_SUFFIXES, LOCK_SUFFIX, is_locked, temporary_sibling
 from helios_system.root_safety import keep_permissions, resolve_output
 
 DISK_FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
@@ -99,7 +99,7 @@ def check_not_source(path: Path, source: Path) -> None:
         path: The file to write.
         source: The journal or recording to export. Its lock file and SQLite's companion files are protected too.
     """
-    if any(_is_same_file(path, Path(f"{source}{ending}")) for ending in (*PARTS, LOCK)):
+    if any(_is_same_file(path, Path(f"{source}{ending}")) for ending in (*DATABASE_SUFFIXES, LOCK_SUFFIX)):
         raise ExportError(f"{path} is the source recording. Choose another file name.")
 
 

@@ -14,10 +14,10 @@ def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
     """
     # WORKAROUND(uvloop 0.24, Python 3.11): lookups share a few threads, cannot be cancelled, and delay the exit.
     # Remove this module when both loops can abandon a lookup.
-    loop.getaddrinfo = _Lookups().getaddrinfo  # type: ignore[method-assign]  # a loop has no hook for this
+    loop.getaddrinfo = _Resolver().getaddrinfo  # type: ignore[method-assign]  # a loop has no hook for this
 
 
-class _Lookups:
+class _Resolver:
     """Resolver that runs each lookup in its own daemon thread and deduplicates concurrent identical lookups.
 
     A lookup cannot be cancelled, and takes many seconds if a name server does not respond. uvloop runs only two at a

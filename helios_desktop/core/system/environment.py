@@ -5,7 +5,7 @@ from pathlib import Path
 
 from helios_desktop.core.system.version import PROGRAM
 from helios_system.compat import IS_WINDOWS
-from helios_system.root_safety import use_own_folders
+from helios_system.root_safety import ignore_untrusted_folders
 
 
 def prepare_environment() -> None:
@@ -14,7 +14,7 @@ def prepare_environment() -> None:
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     if not IS_WINDOWS and not os.environ.get("HOME", "").startswith("/"):
         os.environ["HOME"] = _home()
-    use_own_folders(PROGRAM)
+    ignore_untrusted_folders(PROGRAM)
 
 
 def _home() -> str:

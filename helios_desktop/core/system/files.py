@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from filelock import FileLock
 
 WAL_SUFFIX: Final = "-wal"
-LOCK: Final = ".lock"
+LOCK_SUFFIX: Final = ".lock"
 """Lock file suffix. The lock protects a path rather than its contents, so it is not moved with the file."""
-PARTS: Final = (WAL_SUFFIX, "-shm", "-journal", "")
+DATABASE_SUFFIXES: Final = (WAL_SUFFIX, "-shm", "-journal", "")
 """Suffixes of a database's files. The main file comes last, so that a new database never finds a stale WAL."""
 
 
@@ -41,14 +41,14 @@ def temporary_sibling(path: Path, ending: str) -> Path:
 
 def rename(path: Path, new: Path) -> None:
     """Rename a file and its SQLite sidecar files. Raises `OSError`."""
-    for ending in PARTS:
+    for ending in DATABASE_SUFFIXES:
         with suppress(FileNotFoundError):
             Path(f"{path}{ending}").rename(f"{new}{ending}")
 
 
 def remove(path: Path) -> None:
     """Delete a file and its SQLite sidecar files, such as the write-ahead log. Any `OSError` is ignored."""
-    for ending in PARTS:
+    for ending in DATABASE_SUFFIXES:
         with suppress(OSError):
             Path(f"{path}{ending}").unlink(missing_ok=True)
 
@@ -59,7 +59,7 @@ def move_existing(path: Path) -> Path | None:
     Returns:
         The hidden path to pass to `restore_moved`, or None if none of the files exists.
     """
-    if not any(Path(f"{path}{ending}").exists() for ending in PARTS):
+    if not any(Path(f"{path}{ending}").exists() for ending in DATABASE_SUFFIXES):
         return None
     old = temporary_sibling(path, ".old")
     rename(path, old)
@@ -95,7 +95,7 @@ class WriterLock:
     """
 
     def __init__(self, path: Path) -> None:
-        self._path = Path(f"{path}{LOCK}")
+        self._path = Path(f"{path}{LOCK_SUFFIX}")
         self._lock: FileLock | None = None
         self._inode: tuple[int, int] | None = None
 
@@ -134,7 +134,7 @@ class WriterLock:
 
 def is_locked(path: Path) -> bool:
     """Return whether any process, including this one, holds the `WriterLock` of this file. Raises OSError."""
-    if not Path(f"{path}{LOCK}").exists():
+    if not Path(f"{path}{LOCK_SUFFIX}").exists():
         return False
     lock = WriterLock(path)
     try:
@@ -146,7 +146,7 @@ def is_locked(path: Path) -> bool:
 def remove_lock(path: Path) -> None:
     """Delete the lock file for `path`, ignoring errors. The lock must not be held by any process."""
     with suppress(OSError):
-        Path(f"{path}{LOCK}").unlink(missing_ok=True)
+        Path(f"{path}{LOCK_SUFFIX}").unlink(missing_ok=True)
 
 
 def inode_of(path: Path) -> tuple[int, int] | None:

@@ -41,7 +41,7 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
     cancelled = threading.Event()
 
     def run() -> T:
-        is_cancelled.set(_giving_way(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe))
+        is_cancelled.set(_yielding_check(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe))
         return call()
 
     running = asyncio.ensure_future(asyncio.to_thread(run))
@@ -55,7 +55,7 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
         raise
 
 
-def _giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
+def _yielding_check(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
     """Wrap `should_stop` so that it also yields to the event loop once every `SLICE_S`.
 
     Painting acquires the GIL hundreds of times, and would have to wait for a CPU-bound thread each time.

@@ -47,7 +47,7 @@ from helios_protocol.messages import StateChange
 from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, EpochNs
 
-CONTEXT_TYPES: Final = frozenset(
+DERIVED_ROW_TYPES: Final = frozenset(
     {"leader_change", "term_change", "node_restarted", "node_crashed", "status_timeout", "connection_lost", "gap"}
     | {"connection_failed", "monitor_suspended", "subscription", "latency_rise", "latency_rise_ended"}
 )
@@ -130,14 +130,14 @@ class DerivedRowBuilder:
 
         # Data from finished runs.
         self._final_rows: dict[tuple[str, int], IncidentRow] = {}
-        self._cut_rises: dict[LatencyRise, int] = {}
-        self._blind_spans: dict[int, int] = {}
+        self._interrupted_spikes: dict[LatencyRise, int] = {}
+        self._no_data_spans: dict[int, int] = {}
         self._run_ends_ns: list[EpochNs] = []
         self._missing: Sequence[MissingSpan] = ()
 
-        # Cached result of `_settle`, and its cache key.
-        self._settled_rows: list[Row] = []
-        self._settled_for: object = None
+        # Cached result of `_build_rows`, and its cache key.
+        self._cached_rows: list[Row] = []
+        self._cache_key: object = None
 
     @property
     def reported_wins(self) -> Mapping[int, Row]:
@@ -145,7 +145,7 @@ class DerivedRowBuilder:
         return self._reported_wins
 
     def add(self, number: int, event: Event) -> None:
-        """Add an incident event, an election win or an event in `CONTEXT_TYPES`. Other events are ignored.
+        """Add an incident event, an election win or an event in `DERIVED_ROW_TYPES`. Other events are ignored.
 
         Args:
             number: The event number, or -1 for an incident that predates the first event.
@@ -159,7 +159,7 @@ class DerivedRowBuilder:
                 self._incidents[body.key] = number, list(rows)
         elif isinstance(body, TermChange):
             self._new_terms[number] = event_row(number, event), body
-        elif event.type in CONTEXT_TYPES:
+        elif event.type in DERIVED_ROW_TYPES:
             row = event_row(number, event)
             if was_leader_already(event):
                 row = replace(row, kind=RowKind.OTHER)
@@ -168,7 +168,7 @@ class DerivedRowBuilder:
             self._reported_wins[number] = event_row(number, event)
         else:
             return
-        self._settled_for = None
+        self._cache_key = None
 
     def set_runs(self, ends: Iterable[ClusterState], missing: Sequence[MissingSpan]) -> None:
         """Set the finished monitoring runs. Must be called before their events are added.
@@ -180,14 +180,14 @@ class DerivedRowBuilder:
             missing: The periods that were not recorded.
         """
         self._missing = missing
-        self._settled_for = None
+        self._cache_key = None
         self._run_ends_ns = []
-        self._blind_spans = {}
+        self._no_data_spans = {}
 
         for state in ends:
             self._run_ends_ns.append(state.now_ns)
-            self._cut_rises |= _lasting_rises(state)
-            self._blind_spans |= {span.since_ns: span.until_ns or state.now_ns for span in state.blind_spans}
+            self._interrupted_spikes |= _ongoing_spikes(state)
+            self._no_data_spans |= {span.since_ns: span.until_ns or state.now_ns for span in state.blind_spans}
             for final_row in final_rows(state):
                 self._final_rows[final_row.incident.key] = final_row
         self._run_ends_ns.sort()
@@ -197,11 +197,11 @@ class DerivedRowBuilder:
         for by_number in (self._events, self._reported_wins, self._new_terms):
             for number in [number for number in by_number if not is_kept(number)]:
                 del by_number[number]
-                self._settled_for = None
+                self._cache_key = None
 
         for key in [key for key, (number, _rows) in self._incidents.items() if number >= 0 and not is_kept(number)]:
             del self._incidents[key]
-            self._settled_for = None
+            self._cache_key = None
 
     def rows(self, live: ClusterState | None, now_ns: EpochNs) -> list[Row]:
         """Return all derived rows, unsorted. Rows are cached, except for the ongoing ones.
@@ -221,15 +221,15 @@ class DerivedRowBuilder:
         inputs = (
             self.first_ns,
             None if live is None else live.blind_spans,
-            list(_lasting_rises(live)),
+            list(_ongoing_spikes(live)),
             [(row.key, row.at_ns, row.is_lasting) for row in ongoing_rows],
         )
-        if inputs != self._settled_for:
-            self._settled_rows = list(self._settle(live, ongoing_rows))
-            self._settled_for = inputs
-        return [_with_end(row, now_ns) if row.is_lasting else row for row in self._settled_rows] + ongoing_rows
+        if inputs != self._cache_key:
+            self._cached_rows = list(self._build_rows(live, ongoing_rows))
+            self._cache_key = inputs
+        return [_with_end(row, now_ns) if row.is_lasting else row for row in self._cached_rows] + ongoing_rows
 
-    def _settle(self, live: ClusterState | None, ongoing_rows: Sequence[Row]) -> Iterator[Row]:
+    def _build_rows(self, live: ClusterState | None, ongoing_rows: Sequence[Row]) -> Iterator[Row]:
         """Yield all rows except `ongoing_rows`, which belong to open incidents."""
         open_keys = {incident.key for incident in live.open_incidents} if live else set()
         closed_rows: list[Row] = []
@@ -254,12 +254,14 @@ class DerivedRowBuilder:
         # If several rows describe the same gap, keep the row that gives the reason.
         interruptions = [row for row in replacements.values() if row.duration_ns or row.is_lasting]
         gaps = list(self._unrecorded_rows())
-        explanations = [*gaps, *interruptions, *filter(_leaves_nobody, incident_rows)]
-        gaps += self._blind_rows(live, explanations)
+        explanations = [*gaps, *interruptions, *filter(_is_whole_cluster_down, incident_rows)]
+        gaps += self._no_data_rows(live, explanations)
         yield from gaps
 
-        troubles = PeriodIndex((row.fault.node, _period(row)) for row in incident_rows if row.fault and has_bar(row))
-        replacements |= _latency_rises(events, _lasting_rises(live), self._cut_rises, troubles)
+        health_faults = PeriodIndex(
+            (row.fault.node, _period(row)) for row in incident_rows if row.fault and has_bar(row)
+        )
+        replacements |= _latency_spike_rows(events, _ongoing_spikes(live), self._interrupted_spikes, health_faults)
         silences = PeriodIndex(("", _period(row)) for row in (*interruptions, *gaps))
         is_redundant = self._redundancy_test(events, faults, silences)
         for row, body in events:
@@ -274,9 +276,9 @@ class DerivedRowBuilder:
                 reason = as_sentence(f"nothing was recorded: {gap.reason_text}")
                 yield _no_data(gap.since_ns, gap.until_ns, sanitize_line(reason))
 
-    def _blind_rows(self, live: ClusterState | None, explanations: Iterable[Row]) -> Iterator[Row]:
+    def _no_data_rows(self, live: ClusterState | None, explanations: Iterable[Row]) -> Iterator[Row]:
         """Yield a row per long period without reports, unless one of `explanations` covers it."""
-        spans: dict[int, int | None] = dict(self._blind_spans)
+        spans: dict[int, int | None] = dict(self._no_data_spans)
         if live is not None:
             spans |= {span.since_ns: span.until_ns for span in live.blind_spans}
 
@@ -284,7 +286,9 @@ class DerivedRowBuilder:
         for since_ns, until_ns in spans.items():
             end_ns = until_ns or _NO_END
             if end_ns - since_ns >= SHORTEST_GAP_NS and not explained_periods.cover("", (since_ns, end_ns)):
-                yield self._cut_off(_no_data(since_ns, until_ns, "The state of the cluster was not reported."))
+                yield self._mark_if_interrupted(
+                    _no_data(since_ns, until_ns, "The state of the cluster was not reported.")
+                )
 
     def _redundancy_test(
         self, events: Sequence[tuple[Row, Fact]], faults: PeriodIndex, silences: PeriodIndex
@@ -334,8 +338,8 @@ class DerivedRowBuilder:
         won_terms = {row.term for row in wins}
         if None in won_terms:
             wins_without_term = PeriodIndex(("", _period(row)) for row in wins if row.term is None)
-            rises = self._new_terms.values()
-            won_terms |= {change.new_term for row, change in rises if wins_without_term.cover("", _period(row))}
+            term_changes = self._new_terms.values()
+            won_terms |= {change.new_term for row, change in term_changes if wins_without_term.cover("", _period(row))}
 
         elections: list[list[tuple[Row, TermChange]]] = []
         open_until_ns = 0
@@ -379,9 +383,9 @@ class DerivedRowBuilder:
             if until_ns == _NO_END:
                 yield replace(row, is_lasting=is_live)
             else:
-                yield self._cut_off(_with_end(row, until_ns))
+                yield self._mark_if_interrupted(_with_end(row, until_ns))
 
-    def _cut_off(self, row: Row) -> Row:
+    def _mark_if_interrupted(self, row: Row) -> Row:
         """Mark the row's end as unknown if it coincides with the end of a monitoring run."""
         return _without_end(row) if row.end_ns in self._run_ends_ns else row
 
@@ -434,14 +438,14 @@ def _next_time(times_ns: Sequence[int], at_ns: int) -> int:
     return times_ns[place] if place < len(times_ns) else _NO_END
 
 
-def _leaves_nobody(row: Row) -> bool:
+def _is_whole_cluster_down(row: Row) -> bool:
     """Return whether the row shows that all members were down, which explains a lack of data."""
     if row.fault is None or row.incident is None or row.incident.votes is None:
         return False
     return row.fault.is_proved_stop and not row.incident.votes.left
 
 
-def _lasting_rises(state: ClusterState | None) -> dict[LatencyRise, int]:
+def _ongoing_spikes(state: ClusterState | None) -> dict[LatencyRise, int]:
     """Map each ongoing latency spike to the time of its latest sample."""
     if state is None:
         return {}
@@ -449,9 +453,9 @@ def _lasting_rises(state: ClusterState | None) -> dict[LatencyRise, int]:
     return {level.rise: level.last_ns for level in levels if level.rise}
 
 
-def _latency_rises(
+def _latency_spike_rows(
     events: Iterable[tuple[Row, Fact]],
-    lasting: Collection[LatencyRise],
+    ongoing: Collection[LatencyRise],
     cut_ns: Mapping[LatencyRise, int],
     faults: PeriodIndex,
 ) -> Iterator[tuple[str, Row]]:
@@ -473,7 +477,7 @@ def _latency_rises(
         if any(faults.cover(node, (rise.since_ns, until_ns), STABLE_NS) for node in suspects):
             continue
 
-        row = replace(peak, key=f"rise {name}", at_ns=rise.since_ns, is_lasting=rise in lasting)
+        row = replace(peak, key=f"rise {name}", at_ns=rise.since_ns, is_lasting=rise in ongoing)
         row = _with_end(row, until_ns)
         if not (rise.is_end_seen or row.is_lasting):
             duration = f"> {row.duration}" if row.duration else ""

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import nodes_of
 from helios_desktop.core.model.times import RangeS
-from helios_desktop.core.timeline.historical_health import is_trouble
+from helios_desktop.core.timeline.historical_health import is_fault_or_outage
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS, EpochNs
 
@@ -40,10 +40,10 @@ class FaultBar(NamedTuple):
 def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
     """Return the fault bars for `Timeline.periods`, oldest first, excluding long-running conditions."""
     rows = sorted(filter(has_bar, periods), key=attrgetter("at_ns"))
-    return [_bar(row, _word(row), is_critical=_is_critical(row)) for row in rows]
+    return [_bar(row, _label(row), is_critical=_is_critical(row)) for row in rows]
 
 
-def rise_bars(periods: Iterable[Row]) -> list[FaultBar]:
+def latency_spike_bars(periods: Iterable[Row]) -> list[FaultBar]:
     """Return one bar per latency spike. Spikes are not faults, so they appear only as unlabelled bands on graphs."""
     return [_bar(row, "", is_critical=False) for row in periods if row.type == "latency_rise"]
 
@@ -77,7 +77,7 @@ def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
 def has_bar(row: Row) -> bool:
     """Return whether a row is an outage, or a fault other than a long-running condition."""
     rule = None if row.fault is None else RULES.get(row.fault.cause)
-    return is_trouble(row) and (rule is None or rule.incident_topic == HEALTH)
+    return is_fault_or_outage(row) and (rule is None or rule.incident_topic == HEALTH)
 
 
 def _is_critical(row: Row) -> bool:
@@ -87,7 +87,7 @@ def _is_critical(row: Row) -> bool:
     return has_outage and bool(row.fault.node) and row.severity is Severity.CRITICAL
 
 
-def _word(row: Row) -> str:
+def _label(row: Row) -> str:
     fault = row.fault
     if fault is None:
         return "no writes"

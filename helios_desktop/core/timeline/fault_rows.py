@@ -116,13 +116,13 @@ def _is_loss(fault: Fault, incident: Incident, until_ns: int) -> bool:
 
 def end_sentence(row: Row, zone: Zone) -> str:
     """Format the end time of a fault or outage, such as `Back at 10:12:26.`, or return "" if not applicable."""
-    words = end_words(row)
-    if row.end_ns is None or not words:
+    label = end_label(row)
+    if row.end_ns is None or not label:
         return ""
-    return f"{words} {row_time_text(row.end_ns, row.at_ns, zone)}."
+    return f"{label} {row_time_text(row.end_ns, row.at_ns, zone)}."
 
 
-def end_words(row: Row) -> str:
+def end_label(row: Row) -> str:
     """Return the label that precedes the time in `end_sentence`, such as `Back at`."""
     if row.end_ns is None:
         return ""
@@ -217,8 +217,8 @@ def _outage_sentence(
 
     if outage.certainty is Certainty.LOCAL:
         others = members_text(outage.unobserved) or "the others"
-        doubt = f"Without reports from {others}, it is unknown whether the rest {'can' if is_lasting else 'could'}."
-        return as_sentence(what, *outage.observed), f"{why} {doubt}" if nodes else doubt
+        caveat = f"Without reports from {others}, it is unknown whether the rest {'can' if is_lasting else 'could'}."
+        return as_sentence(what, *outage.observed), f"{why} {caveat}" if nodes else caveat
 
     if lost_nodes := missing_voters(outage, incident, nodes):
         reason = f"there {'is' if is_lasting else 'was'} no quorum without {members_text(lost_nodes)}."

@@ -36,10 +36,10 @@ from helios_desktop.core.model.text_utils import as_sentence, capitalized, plura
 from helios_desktop.core.timeline.row import Row, RowKind
 from helios_protocol.timestamps import NS, EpochNs
 
-UNSEEN_TYPES: Final = frozenset({"no_data", "monitor_suspended"})
+NO_DATA_TYPES: Final = frozenset({"no_data", "monitor_suspended"})
 DISCONNECTED_TYPES: Final = frozenset({"connection_lost", "connection_failed"})
 _RISE: Final = "latency_rise"
-_SUMMED_UP_NS: Final = 15 * NS
+_PERCENTILE_WINDOW_NS: Final = 15 * NS
 """Approximate time for a server's latency percentiles, which cover recent requests, to recover after a fault."""
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 _WRITES: Final = {
@@ -77,14 +77,14 @@ def historical_health(
     """
     recorded = assess(state, at_ns)
     rows = [row for row in periods if row.covers(at_ns)]
-    troubles = sorted(filter(is_trouble, rows), key=_importance, reverse=True)
-    faults = [row.fault for row in troubles if row.fault]
-    members = {node: _member(recorded.members.get(node) or MemberHealth(node), troubles) for node in state.nodes}
+    problem_rows = sorted(filter(is_fault_or_outage, rows), key=_importance, reverse=True)
+    faults = [row.fault for row in problem_rows if row.fault]
+    members = {node: _member(recorded.members.get(node) or MemberHealth(node), problem_rows) for node in state.nodes}
     outage_rows = (row for row in periods if _may_be_outage_at(row, at_ns))
     outage_row = max(outage_rows, key=lambda row: row.covers(at_ns), default=None)
 
     is_connected = any(observer.connection.phase in RECEIVING for observer in state.observers.values())
-    unseen_types = UNSEEN_TYPES if is_connected else UNSEEN_TYPES | DISCONNECTED_TYPES
+    unseen_types = NO_DATA_TYPES if is_connected else NO_DATA_TYPES | DISCONNECTED_TYPES
     is_unseen = any(row.type in unseen_types for row in rows)
     health = replace(
         ClusterHealth() if is_unseen else recorded,
@@ -97,14 +97,14 @@ def historical_health(
 
     is_as_recorded = not outage_row and _lost_ids(members.values()) == _lost_ids(recorded.members.values())
     sentences = [
-        f"{row.text.removesuffix('.')}." for row in rows if row.type in {*UNSEEN_TYPES, *DISCONNECTED_TYPES, _RISE}
+        f"{row.text.removesuffix('.')}." for row in rows if row.type in {*NO_DATA_TYPES, *DISCONNECTED_TYPES, _RISE}
     ]
     sentences.append(_consequence(health, health.tolerance if is_as_recorded else None))
 
-    if not troubles:
-        health = _without_trouble(health, state, is_unseen=is_unseen)
+    if not problem_rows:
+        health = _without_faults(health, state, is_unseen=is_unseen)
         is_high = any(row.type == _RISE for row in rows)
-        recent_faults = _lingering(periods, at_ns)
+        recent_faults = _recently_ended_faults(periods, at_ns)
         if health.level is Health.HEALTHY and (is_high or recent_faults):
             headline = "Latency was high" if is_high else "The cluster had just recovered"
             health = replace(health, level=Health.UNKNOWN, headline=headline, is_partial=True)
@@ -112,17 +112,17 @@ def historical_health(
         return HistoricalHealth(replace(health, detail=" ".join([*recent_sentences, *sentences])))
 
     headline, *other_faults = list(fault_phrases(faults)) or [health.writes_text.removesuffix(".")]
-    level = _LEVELS.get(max(row.severity for row in troubles), Health.DEGRADED)
+    level = _LEVELS.get(max(row.severity for row in problem_rows), Health.DEGRADED)
     detail = " ".join([f"{text}." for text in other_faults] + sentences)
     health = replace(health, level=level, headline=headline, detail=detail, is_partial=False)
 
-    main_row = troubles[0]
+    main_row = problem_rows[0]
     so_far = " so far" if main_row.is_lasting else ""
     duration = f"for {main_row.duration}{so_far}" if main_row.duration else ""
     return HistoricalHealth(health, duration, main_row.incident)
 
 
-def is_trouble(row: Row) -> bool:
+def is_fault_or_outage(row: Row) -> bool:
     """Return whether a row is a fault or an outage. Planned restarts count, but normal elections do not."""
     return row.incident is not None and row.severity >= Severity.WARNING
 
@@ -172,8 +172,8 @@ def _finding(fault: Fault) -> Finding:
     )
 
 
-def _member(recorded: MemberHealth, troubles: Sequence[Row]) -> MemberHealth:
-    own_rows = (row for row in troubles if row.fault and row.fault.node == recorded.id)
+def _member(recorded: MemberHealth, problem_rows: Sequence[Row]) -> MemberHealth:
+    own_rows = (row for row in problem_rows if row.fault and row.fault.node == recorded.id)
     row = max(own_rows, key=attrgetter("is_loss"), default=None)
     if row is None or row.fault is None:
         return MemberHealth(recorded.id) if recorded.is_lost else replace(recorded, label="")
@@ -227,7 +227,7 @@ def _with_writes(health: ClusterHealth, row: Row | None, at_ns: int) -> ClusterH
     if row is None or row.outage is None:
         writes = health.writes if health.writes in _WRITES else Writes.UNKNOWN
         return replace(health, writes=writes, writes_text=_WRITES[writes])
-    if not (row.covers(at_ns) and is_trouble(row)):
+    if not (row.covers(at_ns) and is_fault_or_outage(row)):
         return replace(health, writes=Writes.UNKNOWN, writes_text="Writes may have paused.")
 
     writes = Writes.STOPPED if row.outage.is_proved else Writes.UNKNOWN
@@ -246,7 +246,7 @@ def _consequence(health: ClusterHealth, tolerance: int | None) -> str:
     return f"There was no leader. {text}" if health.has_leader is False else text
 
 
-def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: bool) -> ClusterHealth:
+def _without_faults(health: ClusterHealth, state: ClusterState, *, is_unseen: bool) -> ClusterHealth:
     """Set the level and headline for a time without faults. A healthy status requires positive evidence."""
     is_whole = all(member.reachability is Reachability.REACHABLE for member in health.members.values())
     is_working = health.writes in (Writes.WORKING, Writes.IDLE)
@@ -258,13 +258,13 @@ def _without_trouble(health: ClusterHealth, state: ClusterState, *, is_unseen: b
     return replace(health, level=Health.UNKNOWN, headline=headline, is_partial=False)
 
 
-def _lingering(periods: Sequence[Row], at_ns: int) -> list[Fault]:
+def _recently_ended_faults(periods: Sequence[Row], at_ns: int) -> list[Fault]:
     """Return faults that ended shortly before `at_ns` and may still show as a spike in the graphs."""
-    recent_faults = (row.fault for row in periods if 0 < at_ns - row.until_ns <= _SUMMED_UP_NS)
+    recent_faults = (row.fault for row in periods if 0 < at_ns - row.until_ns <= _PERCENTILE_WINDOW_NS)
     return [fault for fault in recent_faults if fault and fault.cause in RULES and RULES[fault.cause].is_slowness]
 
 
-def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
+def health_caveats(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
     """Return caveats for a period without incidents: headlines about data gaps, disconnections and latency spikes.
 
     Args:
@@ -275,7 +275,7 @@ def doubts(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
     periods = [row for row in rows if row.kind is not RowKind.STEPS and row.overlaps(within)]
     headlines = []
 
-    unseen_ns = _time_within([row for row in periods if row.type in UNSEEN_TYPES], within)
+    unseen_ns = _time_within([row for row in periods if row.type in NO_DATA_TYPES], within)
     if unseen_ns >= NS:
         headlines.append(f"No data for {age_text(unseen_ns)}")
 

@@ -27,11 +27,11 @@ def impact_of(incident: Incident, state: ClusterState, zone: Zone, length_ns: in
         length_ns: The incident's known duration.
         is_lasting: Whether the incident is ongoing.
     """
-    present_impact = _present_impact(incident, state, zone) if is_lasting else None
-    return present_impact or _overall_impact(incident, length_ns, is_lasting=is_lasting)
+    current_impact = _current_impact(incident, state, zone) if is_lasting else None
+    return current_impact or _overall_impact(incident, length_ns, is_lasting=is_lasting)
 
 
-def _present_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
+def _current_impact(incident: Incident, state: ClusterState, zone: Zone) -> Statement | None:
     """Describe the current write status for an ongoing incident with an outage, or return None if not applicable."""
     outage = incident.outage
     if outage is None or outage.may_be_over:

@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
 from helios_desktop.core.cluster.incidents.title import TOGETHER_NS, Part, duration_of, parts_of
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import HEALTH, Rule, Step, sentence_words
+from helios_desktop.core.cluster.rules.rule import HEALTH, Rule, Step, template_values
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import Zone, day_text, length_text, time_text
@@ -242,11 +242,11 @@ def _explanation(incident: Incident, main_faults: Part, rule: Rule, noun: str) -
     nodes = nodes_of(main_faults)
     worst_fault = max(main_faults, key=lambda fault: fault.weight)
 
-    words = sentence_words(nodes, worst_fault.detail, is_probable=worst_fault.is_probable)
+    placeholders = template_values(nodes, worst_fault.detail, is_probable=worst_fault.is_probable)
     if not nodes:
         who = "the cluster"
     elif nodes != incident.nodes:
-        who = words["nodes"]  # other members had faults too, so only names are unambiguous
+        who = placeholders["nodes"]  # other members had faults too, so only names are unambiguous
     elif len(nodes) > 1:
         who = f"the {noun}s"
     elif worst_fault.was_leader:
@@ -255,7 +255,7 @@ def _explanation(incident: Incident, main_faults: Part, rule: Rule, noun: str) -
         who = f"the {noun}"
 
     template = with_noun(rule.variant(incident.clues, nodes).why or rule.why, noun)
-    return as_sentence(template.format_map(words | {"who": who}), *nodes)
+    return as_sentence(template.format_map(placeholders | {"who": who}), *nodes)
 
 
 def _why(incident: Incident, rule: Rule, noun: str, *, is_lasting: bool) -> str:

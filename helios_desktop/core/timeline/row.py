@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.model.change_text import change_sentence, was_leader_already
+from helios_desktop.core.model.change_text import describe_change, was_leader_already
 from helios_desktop.core.model.event import Event, LeaderChange, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
@@ -185,7 +185,7 @@ class Row(Struct, frozen=True, kw_only=True):
             event_filter: The filter to apply.
             matcher: The `TextMatcher` for `event_filter`.
             event: The row's event, whose summary and raw message are searched too, or None to search only the row.
-            ending: The `end_words` label displayed with the row, which is also searched.
+            ending: The `end_label` label displayed with the row, which is also searched.
 
         Raises:
             PatternError: The regular expression takes too long.
@@ -281,7 +281,7 @@ def _is_step_down(event: Event) -> bool:
 
 def event_row(number: int, event: Event) -> Row:
     """Convert a single event to a row. `number` is its position in the event log."""
-    subject, rest = change_sentence(event)
+    subject, rest = describe_change(event)
     term = event.body.term if isinstance(event.body, StateChange | LeaderChange) else None
     return Row(
         key=f"event {number}",

@@ -22,8 +22,8 @@ from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import Zone, date_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.seek import run_ends, state_before
-from helios_desktop.core.timeline.derived_rows import CONTEXT_TYPES, DerivedRowBuilder, note_row
-from helios_desktop.core.timeline.fault_rows import end_words
+from helios_desktop.core.timeline.derived_rows import DERIVED_ROW_TYPES, DerivedRowBuilder, note_row
+from helios_desktop.core.timeline.fault_rows import end_label
 from helios_desktop.core.timeline.grouping import LANDMARKS
 from helios_desktop.core.timeline.index import EventIndex, PeriodicMessages, without_range
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
@@ -117,7 +117,7 @@ class Timeline:
 
     def _clear(self) -> None:
         self._index = EventIndex(self._reader)
-        self._context = DerivedRowBuilder(is_recorded=self._reader is not None)
+        self._derived = DerivedRowBuilder(is_recorded=self._reader is not None)
         self._periodic = None if self._reader is None else PeriodicMessages(self._reader)
         self._live: LiveUpdate | None = None
 
@@ -129,7 +129,7 @@ class Timeline:
         self._last_end_event = 0
         self._last_chunk_count = 0
 
-        self._others: list[Row] = []  # derived rows and notes
+        self._unindexed_rows: list[Row] = []  # derived rows and notes
         self._filter = EventFilter()
         self._matches: dict[str, _Match] = {}  # cached `_filter` results for those rows, by key
 
@@ -144,7 +144,7 @@ class Timeline:
             live: The next update from a `LiveFeed`, or None to read only the file.
         """
         if live is not None:
-            self._take(live)
+            self._apply_live(live)
 
         notes = []
         if self._reader is not None:
@@ -153,35 +153,35 @@ class Timeline:
                 notes = self._reader.notes()
 
         if self._live is None:
-            rows = self._context.rows(None, 0)
+            rows = self._derived.rows(None, 0)
         else:
-            rows = self._context.rows(self._live.state, self._live.now_ns)
-        self._others = [*rows, *map(note_row, notes)]
+            rows = self._derived.rows(self._live.state, self._live.now_ns)
+        self._unindexed_rows = [*rows, *map(note_row, notes)]
 
-    def _take(self, live: LiveUpdate) -> None:
+    def _apply_live(self, live: LiveUpdate) -> None:
         if live.is_new_log and self._live is not None:
             self._clear()
         if self._live is None or live.complete_from > self._live.end:
             self._stored_until = live.complete_from
         if self._read_until >= live.complete_from:
             self._read_until = live.end
-        if self._context.first_ns is None and live.events:
+        if self._derived.first_ns is None and live.events:
             _number, first_event = live.events[0]
-            self._context.first_ns = first_event.at_ns
+            self._derived.first_ns = first_event.at_ns
         self._live = live
 
-        kept = self._index.kept
-        dropped_until = kept.dropped_until
+        cache = self._index.cache
+        dropped_until = cache.dropped_until
         self._index.add(live.events)
         for number, event in live.events:
-            self._context.add(number, event)
+            self._derived.add(number, event)
 
         if self._periodic is not None:
-            self._periodic.end = max(self._stored_until, kept.dropped_until)
+            self._periodic.end = max(self._stored_until, cache.dropped_until)
             self._index.keep(lambda _number: False, self._periodic.end, only_in_chunks=True)
-        elif kept.dropped_until > dropped_until:
-            self._index.keep(lambda number: kept.get(number) is not None, kept.dropped_until)
-            self._context.keep(lambda number: kept.get(number) is not None)
+        elif cache.dropped_until > dropped_until:
+            self._index.keep(lambda number: cache.get(number) is not None, cache.dropped_until)
+            self._derived.keep(lambda number: cache.get(number) is not None)
 
     def _read(self, reader: JournalReader) -> None:
         """Load stored events not covered by live updates, and drop events deleted by retention."""
@@ -191,20 +191,20 @@ class Timeline:
             self._periodic.end = end
         first = self._read_until
         until = min(end, self._stored_until)
-        is_thinned = reader.count_chunks(self._last_end_event) < self._last_chunk_count
+        was_pruned = reader.count_chunks(self._last_end_event) < self._last_chunk_count
 
         # The gap since the previous run can only be detected once the live run has been written.
         has_live_run = self._live is not None and end > self._live.start
-        if has_live_run is not self._had_live_run or is_thinned or (self._live is None and first < until):
+        if has_live_run is not self._had_live_run or was_pruned or (self._live is None and first < until):
             self._read_runs(reader)
             self._had_live_run = has_live_run
 
-        if is_thinned and self._periodic is not None:
+        if was_pruned and self._periodic is not None:
             remaining_numbers = {head.number for head in event_heads(reader, 0, end)}
-            remaining_numbers.update(self._index.kept.numbers())
+            remaining_numbers.update(self._index.cache.numbers())
             self._index.keep(remaining_numbers.__contains__, end)
-            self._context.keep(lambda number: number >= end or number in remaining_numbers)
-            self._periodic.forget_chunks()
+            self._derived.keep(lambda number: number >= end or number in remaining_numbers)
+            self._periodic.invalidate_chunks()
 
         if first < until:
             self._read_events(reader, first, until)
@@ -215,25 +215,25 @@ class Timeline:
         self._last_end_event = end
 
     def _read_events(self, reader: JournalReader, first: int, until: int) -> None:
-        for stored in events_and_wins(reader, CONTEXT_TYPES, first, until):
-            if self._index.kept.get(stored.id) is not None:
+        for stored in events_and_wins(reader, DERIVED_ROW_TYPES, first, until):
+            if self._index.cache.get(stored.id) is not None:
                 continue
             if (event := stored.event()) is not None:
-                self._context.add(stored.id, event)
+                self._derived.add(stored.id, event)
         for number, incident_event in latest_incidents(reader, first, until):
-            self._context.add(number, incident_event)
+            self._derived.add(number, incident_event)
         self._index.add_stored(reader, first, until)
 
     def _read_runs(self, reader: JournalReader) -> None:
         runs = reader.runs()
         finished_runs = [run for run in runs if self._live is None or run.first_event < self._live.start]
-        self._context.set_runs(run_ends(reader, finished_runs), missing_spans(reader, runs))
+        self._derived.set_runs(run_ends(reader, finished_runs), missing_spans(reader, runs))
 
         # These incidents predate the file's first event, because of trimming or retention.
         for event in open_incident_events(state_before(reader)):
-            self._context.add(-1, event)
+            self._derived.add(-1, event)
         if (span_ns := reader.span_ns()) is not None:
-            self._context.first_ns = span_ns[0]
+            self._derived.first_ns = span_ns[0]
 
     # --- Queries ------------------------------------------------------------------------------------------------------
 
@@ -303,7 +303,7 @@ class Timeline:
     def count_elections(self, event_filter: EventFilter) -> int:
         """Count the elections that match the filter. An election with several rows counts once."""
         inferred = sum(row.is_election for row in self._other_rows({RowKind.ELECTIONS}, event_filter))
-        return inferred + self._index.count_among(self._context.reported_wins, RowKind.ELECTIONS, event_filter)
+        return inferred + self._index.count_among(self._derived.reported_wins, RowKind.ELECTIONS, event_filter)
 
     def with_events(self, query: Query) -> Iterator[tuple[Row, Event | None]]:
         """Yield `(row, event)` for each matching row, oldest first. `event` is None for rows without one.
@@ -317,12 +317,12 @@ class Timeline:
 
     def incidents(self) -> list[Incident]:
         """Return all incidents, oldest first."""
-        by_key = {row.incident.key: row.incident for row in self._others if row.incident is not None}
+        by_key = {row.incident.key: row.incident for row in self._unindexed_rows if row.incident is not None}
         return sorted(by_key.values(), key=attrgetter("since_ns"))
 
     def incident_rows(self) -> list[Row]:
         """Return the fault and outage rows of all incidents, including minor ones, oldest first."""
-        return sorted((row for row in self._others if row.incident is not None), key=attrgetter("position"))
+        return sorted((row for row in self._unindexed_rows if row.incident is not None), key=attrgetter("position"))
 
     def lacks_events(self) -> bool:
         """Return whether the file was never analyzed, in which case an empty timeline is not meaningful."""
@@ -331,19 +331,19 @@ class Timeline:
     def periods(self) -> list[Row]:
         """Return all faults, outages, gaps, lost connections and latency spikes, in no particular order."""
         left_out = {RowKind.STEPS, RowKind.NOTES}
-        return [row for row in self._others if row.duration_ns is not None and row.kind not in left_out]
+        return [row for row in self._unindexed_rows if row.duration_ns is not None and row.kind not in left_out]
 
     def elections(self) -> list[Row]:
         """Return the row that names the winner of each election, in no particular order."""
-        return [*self._context.reported_wins.values(), *(row for row in self._others if row.is_election)]
+        return [*self._derived.reported_wins.values(), *(row for row in self._unindexed_rows if row.is_election)]
 
     def notes(self) -> list[Note]:
         """Return all notes, oldest first."""
-        return [row.note for row in self._others if row.note is not None]
+        return [row.note for row in self._unindexed_rows if row.note is not None]
 
     def event(self, number: int) -> Event | None:
         """Look up an event and its raw message by `Row.event`. Return None if it was evicted or deleted."""
-        event = self._index.kept.get(number)
+        event = self._index.cache.get(number)
         if event is None and self._reader is not None:
             return self._reader.event(number)
         return event
@@ -391,7 +391,7 @@ class Timeline:
                     yield row, event
 
     def _other_rows(self, kinds: Collection[RowKind], event_filter: EventFilter) -> list[Row]:
-        rows = [row for row in self._others if row.kind in kinds]
+        rows = [row for row in self._unindexed_rows if row.kind in kinds]
         if (conditions := without_range(event_filter)) != event_filter:
             rows = [row for row in rows if row.overlaps(event_filter)]
         if conditions == EventFilter():
@@ -402,7 +402,7 @@ class Timeline:
             self._matches = {}
         matcher = TextMatcher(conditions)
         for row in rows:
-            ending = end_words(row)
+            ending = end_label(row)
             wording = row.text, ending, row.kind
             match = self._matches.get(row.key)
             if match is None or match.wording != wording:

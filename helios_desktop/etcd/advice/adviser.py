@@ -43,7 +43,7 @@ class EtcdAdviser(Adviser):
         """Describe which members have no metrics and which have no connection at all."""
         text = evidence.capabilities.without_metrics
         now_ns = evidence.now_ns
-        due_ns = evidence.paced(_METRICS_DUE_NS)
+        due_ns = evidence.scale_duration(_METRICS_DUE_NS)
         settled_observers = {}
         for node, observer in evidence.valid_observers.items():
             since_ns = max(observer.freshness.steady_ns or 0, observer.connection.opened_ns or 0)

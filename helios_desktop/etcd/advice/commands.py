@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, ToolQuery
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.etcd.live import MEMBERS
-from helios_desktop.etcd.live.etcdctl import advice_programs
+from helios_desktop.etcd.live.etcdctl import command_placeholders
 
 QUERIES: Final[dict[str, str]] = {
     ToolQuery.MEMBER_LIST: "{etcdctl} member list -w table",
@@ -21,7 +21,7 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
     template = QUERIES.get(template, template)
     node = nodes[0] if nodes else ""
     server = _best_server(state, nodes)
-    programs = advice_programs(server.capabilities, period)
+    programs = command_placeholders(server.capabilities, period)
     command = fill(template, programs | address_arguments(state, node) | {"period": period})
     return on_host(command, state, node) if template.startswith(ON_HOST) else command
 
@@ -29,11 +29,11 @@ def build_command(template: str, state: ClusterState, nodes: Sequence[str], peri
 def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
     """Choose the server that a command should query, preferring a healthy voter that is not the leader."""
 
-    def doubts(observer: ObserverState) -> tuple[object, ...]:
+    def sort_key(observer: ObserverState) -> tuple[object, ...]:
         member = state.health.members.get(observer.node or "")
         is_unfit = member is None or member.is_lost or member.role is Role.LEARNER
         is_leader = member is not None and member.role is Role.LEADER
         is_foreign = observer.source != MEMBERS.name
         return is_foreign, observer.is_down, is_unfit, observer.node in nodes, is_leader, observer.name
 
-    return min(state.observers.values(), key=doubts)
+    return min(state.observers.values(), key=sort_key)

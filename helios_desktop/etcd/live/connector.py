@@ -28,7 +28,7 @@ from helios_desktop.etcd.addresses import socket_address
 from helios_desktop.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.etcd.live.etcdctl import etcdctl_options
 from helios_desktop.etcd.live.responses import Member, split_url
-from helios_system.timeouts import patient_timeout
+from helios_system.timeouts import lag_tolerant_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0
@@ -128,7 +128,7 @@ class Connector:
             return None
         since_s = time.perf_counter()
         try:
-            async with patient_timeout(timeout_s):
+            async with lag_tolerant_timeout(timeout_s):
                 transport = await open_stream(self._address, asyncio.Protocol())
         except CONNECT_ERRORS as error:
             raise CallError(failure_of_error(error, self._address)) from None
@@ -145,7 +145,7 @@ class Connector:
         if not address.is_encrypted:
             return None
         try:
-            async with patient_timeout(_HANDSHAKE_TIMEOUT_S):
+            async with lag_tolerant_timeout(_HANDSHAKE_TIMEOUT_S):
                 transport = await open_stream(address, asyncio.Protocol(), tls.context(HTTP_2), tls.name_of(address))
         except CONNECT_ERRORS as error:
             if verify_failure(error) is VerifyFailure.EXPIRED:

@@ -9,11 +9,11 @@ from msgspec.structs import replace
 from helios_desktop.core.model.member_report import Capabilities
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.etcd.distributions import programs_of
+from helios_desktop.etcd.distributions import log_placeholders
 
 _OPTIONS: Final = ("endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "user")
 _VALUE: Final = re.compile(r"[\w .:/@=+\[\]-]{1,500}")
-_OWN_ENVIRONMENT: Final = 'env -i PATH="$PATH"'
+_CLEAN_ENVIRONMENT: Final = 'env -i PATH="$PATH"'
 """Command prefix that clears the environment.
 
 The user's ETCDCTL_ variables may refer to another cluster, and etcdctl rejects options that are set both ways.
@@ -43,18 +43,18 @@ def with_user(access: ToolAccess, user: str) -> ToolAccess:
     return replace(access, options={**access.options, "user": user}) if user else access
 
 
-def advice_programs(capabilities: Capabilities, period: str) -> dict[str, str]:
+def command_placeholders(capabilities: Capabilities, period: str) -> dict[str, str]:
     """Return shell-quoted placeholder values for suggested commands.
 
     `capabilities` is untrusted, so `etcdctl` is omitted if an option has an unusual value or there is no endpoint.
     """
     access = capabilities.tool or ToolAccess()
-    programs = programs_of(access.options.get("cacert", ""), period)
+    programs = log_placeholders(access.options.get("cacert", ""), period)
     if access.host:
         return programs  # recorded over SSH, so the endpoint would refer to a different server locally
 
     options = {name: access.options[name] for name in _OPTIONS if name in access.options}
     if "endpoints" in options and all(map(_VALUE.fullmatch, options.values())):
         command = shlex.join(["etcdctl", *(f"--{name}={value}" for name, value in options.items())])
-        programs["etcdctl"] = f"{_OWN_ENVIRONMENT} {command}"
+        programs["etcdctl"] = f"{_CLEAN_ENVIRONMENT} {command}"
     return programs

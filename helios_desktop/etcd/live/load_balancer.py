@@ -25,7 +25,7 @@ from helios_protocol.messages import MAX_MEMBERS
 _SAMPLES: Final = 5
 _MAX_CALLS: Final = 60
 """Maximum attempts per read. With random routing to five members, all attempts miss about once a week."""
-_PATIENCE_S: Final = 0.1
+_HEDGE_DELAY_S: Final = 0.1
 """Time to wait for a call before starting the next, in case it was routed to a frozen member."""
 _JITTER_S: Final = 0.002
 """Maximum random delay before a call. Sessions in lockstep could otherwise keep reaching each other's members."""
@@ -34,18 +34,18 @@ _STICKY_CALLS: Final = 6
 _PATH: Final = re.compile("/([0-9a-f]{1,16})")
 
 
-def through_front(front: Address, member_id: str) -> Address:
+def balanced_address(balancer: Address, member_id: str) -> Address:
     """Return the address of one member behind a load balancer. `member_id` is decimal."""
-    return replace(front, path=f"/{hexadecimal(member_id)}")
+    return replace(balancer, path=f"/{hexadecimal(member_id)}")
 
 
 def member_behind(address: Address) -> str:
-    """Extract the decimal member ID from an address built by `through_front`, or return "" for other addresses."""
+    """Extract the decimal member ID from an address built by `balanced_address`, or return "" for other addresses."""
     match = _PATH.fullmatch(address.path)
     return "" if match is None else str(int(match[1], 16))
 
 
-def list_of_seen(status: StatusResponse, seen: Iterable[str]) -> str:
+def synthesize_member_list(status: StatusResponse, seen: Iterable[str]) -> str:
     """Synthesize a member list from the leader and the members seen so far, for a proxy that only lists itself.
 
     `etcd grpc-proxy` behaves this way unless it is started with `--advertise-client-url ""`.
@@ -83,12 +83,12 @@ async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str
     calls: list[asyncio.Task[tuple[str, float]]] = []
     running: set[asyncio.Task[tuple[str, float]]] = set()
     senders: list[str] = []
-    end_s = time.monotonic() + STATUS_TIMEOUT_S - _PATIENCE_S
+    end_s = time.monotonic() + STATUS_TIMEOUT_S - _HEDGE_DELAY_S
     try:
         while len(calls) < _MAX_CALLS and time.monotonic() < end_s:
             calls.append(asyncio.create_task(read()))
             done, running = await asyncio.wait(
-                {*running, calls[-1]}, timeout=_PATIENCE_S, return_when=asyncio.FIRST_COMPLETED
+                {*running, calls[-1]}, timeout=_HEDGE_DELAY_S, return_when=asyncio.FIRST_COMPLETED
             )
             for text, took_s in (task.result() for task in done):
                 senders.append(sender_of(text))

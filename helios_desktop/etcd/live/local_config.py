@@ -48,8 +48,8 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
     if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:
         return access
 
-    installed = [distribution for distribution in map(_installed, DISTRIBUTIONS) if distribution is not None]
-    distribution = await _running(installed)
+    installed = [distribution for distribution in map(_resolve_installed, DISTRIBUTIONS) if distribution is not None]
+    distribution = await _find_running(installed)
     access = replace(access, addresses=str(_local_address(distribution.port)))
     if distribution is _PLAIN:
         return access
@@ -57,13 +57,13 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
     access = replace(
         access, ca_file=distribution.ca_file, cert_file=distribution.cert_file, key_file=distribution.key_file
     )
-    if path := _unreadable(distribution):
+    if path := _first_unreadable_file(distribution):
         problem = f"Permission denied: only root can read the certificates of {distribution.name} ({path})."
         return replace(access, problem=f"{problem} Run this with sudo.")
     return access
 
 
-def _installed(distribution: Distribution) -> Distribution | None:
+def _resolve_installed(distribution: Distribution) -> Distribution | None:
     """Resolve a distribution's file names on this host, or return None if it is not installed.
 
     An unreadable directory is assumed to contain the files.
@@ -88,19 +88,19 @@ def _installed(distribution: Distribution) -> Distribution | None:
     return distribution._replace(cert_file=distribution.cert_file.replace("*", name), key_file=prefix + name + suffix)
 
 
-def _unreadable(distribution: Distribution) -> str:
+def _first_unreadable_file(distribution: Distribution) -> str:
     """Return the first of the distribution's files that this user cannot read, or "" if there is none."""
     paths = (distribution.ca_file, distribution.cert_file, distribution.key_file)
     return next((path for path in paths if not os.access(path, os.R_OK)), "")
 
 
-async def _running(installed: Sequence[Distribution]) -> Distribution:
+async def _find_running(installed: Sequence[Distribution]) -> Distribution:
     """Determine which distribution is running, since others may be left over from earlier installations.
 
     If no member responds, choose the distribution with the newest certificate.
     """
     listening = [distribution for distribution in installed if _listening_hosts(distribution.port)]
-    readable = [distribution for distribution in listening if not _unreadable(distribution)]
+    readable = [distribution for distribution in listening if not _first_unreadable_file(distribution)]
     causes = await asyncio.gather(
         *(
             _handshake(distribution.port, Tls(distribution.ca_file, distribution.cert_file, distribution.key_file))

@@ -18,7 +18,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.live.connector import Connector
-from helios_desktop.etcd.live.load_balancer import sample_members, through_front
+from helios_desktop.etcd.live.load_balancer import balanced_address, sample_members
 from helios_desktop.etcd.live.responses import Member, MemberList, StatusResponse, sender_of
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
@@ -65,12 +65,12 @@ class MemberFinder:
         """Return the advertised address at which a member has responded, or None if there is none."""
         return self._confirmed.get(member_id)
 
-    async def is_front(self, client: EtcdClient) -> bool:
+    async def is_balancer(self, client: EtcdClient) -> bool:
         """Return whether the address is a load balancer or proxy, by checking if several members respond there."""
         self.seen = await sample_members(client)
         return len(self.seen) > 1
 
-    async def find(self, listed: MemberList, own_id: str, *, is_front: bool) -> Mapping[str, Address]:
+    async def find(self, listed: MemberList, own_id: str, *, is_balancer: bool) -> Mapping[str, Address]:
         """Return member addresses by ID. Unresponsive members are only included if another member is reachable."""
         if listed.members != self._listed:
             self._listed = listed.members
@@ -89,21 +89,21 @@ class MemberFinder:
             self._retry_s = time.monotonic() + RETRY_S
             if own_id not in self._confirmed:
                 await self._confirm(own_id, candidates.get(own_id, ()))
-            doubtful_ids = {
+            ambiguous_ids = {
                 member_id for member_id, addresses in candidates.items() if len(addresses) > 1 or not self._confirmed
             }
             await asyncio.gather(
-                *(self._confirm(member_id, candidates[member_id]) for member_id in doubtful_ids - {own_id})
+                *(self._confirm(member_id, candidates[member_id]) for member_id in ambiguous_ids - {own_id})
             )
-            if is_front and not self._confirmed:
-                await self._sample_front(listed)
+            if is_balancer and not self._confirmed:
+                await self._sample_balancer(listed)
 
         if self._confirmed:
             return {
                 member_id: self._confirmed.get(member_id, addresses[0]) for member_id, addresses in candidates.items()
             }
-        if is_front:
-            return {member_id: through_front(self._endpoint.address, member_id) for member_id in self.seen}
+        if is_balancer:
+            return {member_id: balanced_address(self._endpoint.address, member_id) for member_id in self.seen}
         return {}
 
     def _find_candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
@@ -141,7 +141,7 @@ class MemberFinder:
         finally:
             await client.close()
 
-    async def _sample_front(self, listed: MemberList) -> None:
+    async def _sample_balancer(self, listed: MemberList) -> None:
         if (listed.is_partial and len(self.seen) < MAX_MEMBERS) or not self.seen.issuperset(listed.names()):
             client = EtcdClient(self._endpoint, self._connector)
             try:

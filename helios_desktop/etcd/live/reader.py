@@ -32,7 +32,7 @@ from helios_desktop.etcd.live.responses import (
     MEMBER_LIST,
     METRICS,
     METRICS_PERIOD_NS,
-    PACE,
+    POLL_RATE,
     STATUS,
     STATUS_PERIOD_NS,
     DataHashResponse,
@@ -68,7 +68,7 @@ _UPTIME_TOLERANCE_NS: Final = 3 * NS
 """Tolerance for jitter in the computed start time. The member's clock only has one-second resolution."""
 
 
-class EtcdMemory(Struct, frozen=True, gc=False):
+class EtcdReaderState(Struct, frozen=True, gc=False):
     """Reader state carried between a member's responses. All IDs are decimal etcd member IDs.
 
     Attributes:
@@ -93,20 +93,20 @@ class EtcdMemory(Struct, frozen=True, gc=False):
     slowdown: int = 1
 
 
-_Read = tuple[EtcdMemory, MemberReport] | None
+_ReadResult = tuple[EtcdReaderState, MemberReport] | None
 """The updated reader state and report, or None if the observation is malformed."""
 
 
 def read(
-    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
-) -> ParseResult[EtcdMemory]:
+    memory: EtcdReaderState, report: MemberReport, observation: Observation, others: Sequence[EtcdReaderState]
+) -> ParseResult[EtcdReaderState]:
     """Apply an observation and return the updated reader state and report. Never raises on malformed input."""
     if observation.kind is Kind.CONNECTION:
         return _read_connection(memory, report, observation)
-    if observation.source == PACE and (change := parse(ConnectionChange, observation.text)):
-        return _with_pace(memory, report, change)
+    if observation.source == POLL_RATE and (change := parse(ConnectionChange, observation.text)):
+        return _with_poll_rate(memory, report, change)
 
-    result: _Read = memory, report
+    result: _ReadResult = memory, report
     if observation.source == STATUS:
         result = _read_status(memory, report, observation, others)
     elif observation.source == MEMBER_LIST:
@@ -123,7 +123,9 @@ def read(
     return ParseResult(*result)
 
 
-def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Observation) -> ParseResult[EtcdMemory]:
+def _read_connection(
+    memory: EtcdReaderState, report: MemberReport, observation: Observation
+) -> ParseResult[EtcdReaderState]:
     memory = replace(memory, link_bytes=())
     if report.timed_out:
         report = replace(report, timed_out=None)
@@ -131,10 +133,12 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
     change = parse(ConnectionChange, observation.text)
     if change is None or not change.source:
         return ParseResult(memory, report)
-    return _with_pace(memory, report, change)
+    return _with_poll_rate(memory, report, change)
 
 
-def _with_pace(memory: EtcdMemory, report: MemberReport, change: ConnectionChange) -> ParseResult[EtcdMemory]:
+def _with_poll_rate(
+    memory: EtcdReaderState, report: MemberReport, change: ConnectionChange
+) -> ParseResult[EtcdReaderState]:
     capabilities = replace(
         CAPABILITIES,
         status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
@@ -146,8 +150,8 @@ def _with_pace(memory: EtcdMemory, report: MemberReport, change: ConnectionChang
 
 
 def _read_member_list(
-    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
-) -> _Read:
+    memory: EtcdReaderState, report: MemberReport, observation: Observation, others: Sequence[EtcdReaderState]
+) -> _ReadResult:
     listed = parse(MemberList, observation.text)
     if listed is None or not listed.members or not listed.header.member_id.strip("0"):
         return None
@@ -158,7 +162,7 @@ def _read_member_list(
     listed = listed.identified(previous_list)
     memory = replace(memory, listed=listed, listed_ns=observation.received_ns)
     if not _is_before_start(listed, listed.header.member_id):
-        memory, report = _identified(memory, report, listed.header)
+        memory, report = _bind_to_sender(memory, report, listed.header)
 
     members = tuple(
         ListedMember(member.node_id, member.address, hexadecimal(member.id), member.is_learner, member.is_started)
@@ -172,7 +176,7 @@ def _read_member_list(
     return memory, report
 
 
-def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) -> EtcdMemory | None:
+def _with_latest_list(memories: Sequence[EtcdReaderState], header: ResponseHeader) -> EtcdReaderState | None:
     """Return the reader state with the latest member list of the cluster that sent `header`."""
     candidates = [
         memory for memory in memories if memory.listed.members and memory.listed.header.cluster_id == header.cluster_id
@@ -186,7 +190,9 @@ def _is_before_start(listed: MemberList, member_id: str) -> bool:
     return member is not None and not member.is_started
 
 
-def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader) -> tuple[EtcdMemory, MemberReport]:
+def _bind_to_sender(
+    memory: EtcdReaderState, report: MemberReport, header: ResponseHeader
+) -> tuple[EtcdReaderState, MemberReport]:
     """Bind the reader state and report to the member that sent `header`, discarding data from any other member."""
     member = memory.listed.find(header.member_id)
     if member is not None:
@@ -197,7 +203,7 @@ def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader
         node = hexadecimal(header.member_id)
 
     if memory.member_id != header.member_id:
-        memory = EtcdMemory(
+        memory = EtcdReaderState(
             header.member_id, memory.listed, memory.listed_ns, connect_ms=memory.connect_ms, slowdown=memory.slowdown
         )
     if report.node not in (None, node):
@@ -210,8 +216,8 @@ def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader
 
 
 def _read_status(
-    memory: EtcdMemory, report: MemberReport, observation: Observation, others: Sequence[EtcdMemory]
-) -> _Read:
+    memory: EtcdReaderState, report: MemberReport, observation: Observation, others: Sequence[EtcdReaderState]
+) -> _ReadResult:
     timed = parse(TimedStatus, observation.text)
     if timed is None:
         return None
@@ -229,14 +235,14 @@ def _read_status(
         memory = replace(memory, listed=latest.listed, listed_ns=latest.listed_ns)
     if _is_before_start(memory.listed, own_id):
         return memory, report
-    memory, report = _identified(memory, report, response.header)
+    memory, report = _bind_to_sender(memory, report, response.header)
 
     at_ns = observation.received_ns
     term = int(response.raft_term)
-    if (response.leader, term) != (memory.leader_id, report.present_term):
+    if (response.leader, term) != (memory.leader_id, report.latest_term):
         memory = replace(memory, leader_id=response.leader, leader_ns=at_ns)
         report = replace(report, contacts=None)
-        if term < (report.present_term or 0):
+        if term < (report.latest_term or 0):
             report = replace(report, statuses=())
 
     names = memory.listed.names()
@@ -266,7 +272,7 @@ def _delay_ms(took_ms: float, connect_ms: float) -> float:
     return max(0.0, took_ms - 2 * connect_ms)
 
 
-def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+def _read_metrics(memory: EtcdReaderState, report: MemberReport, observation: Observation) -> _ReadResult:
     scrape = parse(Scrape, observation.text)
     if scrape is None:
         return None
@@ -363,7 +369,7 @@ def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation)
     return replace(report, started_ns=Sourced(started_ns, observation), uptime=Sourced(uptime, observation))
 
 
-def _with_contacts(memory: EtcdMemory, scrape: Scrape, since_ns: int, at_ns: int) -> EtcdMemory:
+def _with_contacts(memory: EtcdReaderState, scrape: Scrape, since_ns: int, at_ns: int) -> EtcdReaderState:
     received = scrape.by_member(metrics.RECEIVED)
     no_contact = Contact(quiet_ns=max(since_ns, memory.listed_ns))
     peers = [member.id for member in memory.listed.members if member.id != memory.member_id]
@@ -372,7 +378,7 @@ def _with_contacts(memory: EtcdMemory, scrape: Scrape, since_ns: int, at_ns: int
     return replace(memory, contacts=contacts)
 
 
-def _expected_contacts(memory: EtcdMemory) -> Mapping[str, Contact]:
+def _expected_contacts(memory: EtcdReaderState) -> Mapping[str, Contact]:
     """Return only the leader-follower contacts, by peer name, since followers do not exchange messages."""
     names = memory.listed.names()
     contacts = {}
@@ -383,14 +389,14 @@ def _expected_contacts(memory: EtcdMemory) -> Mapping[str, Contact]:
     return contacts
 
 
-def _read_certificate(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+def _read_certificate(memory: EtcdReaderState, report: MemberReport, observation: Observation) -> _ReadResult:
     text = observation.text
     if not is_count(text) or int(text) > LAST_TIME_S:
         return None
     return memory, replace(report, certificate=Sourced(Certificate(int(text)), observation))
 
 
-def _read_data_hash(memory: EtcdMemory, report: MemberReport, observation: Observation) -> _Read:
+def _read_data_hash(memory: EtcdReaderState, report: MemberReport, observation: Observation) -> _ReadResult:
     result = parse(DataHashResponse, observation.text)
     if result is None:
         return None
@@ -403,4 +409,4 @@ def _read_data_hash(memory: EtcdMemory, report: MemberReport, observation: Obser
     return memory, replace(report, data_hashes=data_hashes[-_KEPT_DATA_HASHES:])
 
 
-READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read)
+READER: Final = Reader(memory=EtcdReaderState, capabilities=CAPABILITIES, read=read)

@@ -27,7 +27,7 @@ METRICS: Final = "GET /metrics"
 DATA_HASH: Final = "POST /v3/maintenance/hashkv"
 CERTIFICATE: Final = "TLS certificate"
 """Observation source for a certificate's expiry (in epoch seconds), as read from a TLS handshake."""
-PACE: Final = "Polling pace"
+POLL_RATE: Final = "Polling pace"
 """Observation source for a poll rate change. The payload is a `ConnectionChange` in which only `slowdown` is new."""
 STATUS_PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 2 * NS
@@ -84,7 +84,7 @@ class Member(Struct, frozen=True, gc=False):
 
 
 class MemberList(Struct, frozen=True, gc=False):
-    """The response to `MEMBER_LIST`. If `is_partial` is set, the list was synthesized by `list_of_seen`."""
+    """The response to `MEMBER_LIST`. If `is_partial` is set, the list was synthesized by `synthesize_member_list`."""
 
     header: ResponseHeader = ResponseHeader()
     members: Annotated[tuple[Member, ...], Meta(max_length=MAX_MEMBERS)] = ()
@@ -203,13 +203,13 @@ def parse(kind: type[T], text: str) -> T | None:
         return None
 
 
-class _Sent(Struct, frozen=True, gc=False):
+class _AnyResponse(Struct, frozen=True, gc=False):
     header: ResponseHeader = ResponseHeader()
 
 
 def sender_of(text: str) -> str:
     """Return the ID of the member that sent a response, or "" if it has none."""
-    return (parse(_Sent, text) or _Sent()).header.member_id.lstrip("0")
+    return (parse(_AnyResponse, text) or _AnyResponse()).header.member_id.lstrip("0")
 
 
 def split_url(url: str) -> tuple[str, str]:

@@ -16,7 +16,7 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.http import parse_date
 from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.metrics import Metrics, read_metrics
-from helios_system.timeouts import patient_timeout
+from helios_system.timeouts import lag_tolerant_timeout
 
 METRICS_TIMEOUT_S: Final = 3.0
 MAX_METRICS_BYTES: Final = 2 * 1024 * 1024
@@ -108,13 +108,13 @@ class _Connection(asyncio.Protocol):
             elif isinstance(event, h11.EndOfMessage):
                 with suppress(h11.LocalProtocolError):  # raised if the server is closing the connection
                     self._http.start_next_cycle()
-                return headers, _inflated(bytes(body), headers.get("Content-Encoding"))
+                return headers, _decompress(bytes(body), headers.get("Content-Encoding"))
             else:
                 raise ConnectionError  # for example, an unexpected 1xx response
         raise CallError(_TOO_BIG)
 
 
-def _inflated(body: bytes, encoding: str | None) -> bytes:
+def _decompress(body: bytes, encoding: str | None) -> bytes:
     text = zlib.decompressobj(_GZIP).decompress(body, MAX_METRICS_BYTES + 1) if encoding == "gzip" else body
     if len(text) > MAX_METRICS_BYTES:
         raise CallError(_TOO_BIG)
@@ -164,7 +164,7 @@ class Scraper:
     async def _request(self, port: Address, member_id: str) -> MetricsResponse:
         since_s = time.perf_counter()
         try:
-            async with patient_timeout(METRICS_TIMEOUT_S):
+            async with lag_tolerant_timeout(METRICS_TIMEOUT_S):
                 if not self._connection.is_idle:
                     self._connection.close()
                     self._connection = _Connection()

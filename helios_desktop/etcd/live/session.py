@@ -31,10 +31,10 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.source import DataPosition, SessionOptions
-from helios_desktop.etcd.live.certificate_watch import CertificateWatch
+from helios_desktop.etcd.live.certificate_poller import CertificatePoller
 from helios_desktop.etcd.live.connector import Connector, is_forwarded
 from helios_desktop.etcd.live.etcdctl import with_user
-from helios_desktop.etcd.live.load_balancer import list_of_seen, member_behind, read_from
+from helios_desktop.etcd.live.load_balancer import member_behind, read_from, synthesize_member_list
 from helios_desktop.etcd.live.members import MemberFinder, may_list_differ
 from helios_desktop.etcd.live.metrics import Metrics, scrape_of
 from helios_desktop.etcd.live.responses import (
@@ -43,7 +43,7 @@ from helios_desktop.etcd.live.responses import (
     MEMBER_LIST,
     METRICS,
     METRICS_PERIOD_NS,
-    PACE,
+    POLL_RATE,
     STATUS,
     STATUS_PERIOD_NS,
     MemberList,
@@ -57,8 +57,8 @@ from helios_desktop.etcd.live.rpc.client import STATUS_TIMEOUT_S, EtcdClient
 from helios_desktop.etcd.live.rpc.data_hash import hash_data
 from helios_desktop.etcd.live.scraper import Scraper
 from helios_protocol.timestamps import NS
-from helios_system.tasks import run_until_first_end
-from helios_system.timeouts import patient_timeout, wait_at_most
+from helios_system.tasks import run_until_first_completed
+from helios_system.timeouts import lag_tolerant_timeout, wait_at_most
 
 METRICS_OFFSET_NS: Final = NS // 20
 """Delay between the status poll and the metrics scrape, so that the scrape does not hold up the status."""
@@ -109,7 +109,7 @@ class EtcdSession:
 
         self._now_ns = options.now_ns
         self._poll_rate = options.poll_rate
-        self._slowdown = options.poll_rate.promised
+        self._slowdown = options.poll_rate.reported_slowdown
         """The polling slowdown last announced to the reducer."""
 
         self._epoch = options.epoch
@@ -122,7 +122,7 @@ class EtcdSession:
 
         self._member_id = member_behind(endpoint.address)
         """The ID of the last member to respond, or "" before the first response."""
-        self._is_behind_front = bool(self._member_id)
+        self._is_behind_balancer = bool(self._member_id)
         self._members = MemberList()
         self._members_text: str | None = None
         self._listed_at: StatusResponse | None = None
@@ -137,7 +137,7 @@ class EtcdSession:
         self._next_metrics_ns = 0
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
 
-        self._certificate = CertificateWatch(self._name, self._now_ns)
+        self._certificate = CertificatePoller(self._name, self._now_ns)
         self._connect_ms: float | None = None
         self._measured_ns = 0
         self._link: _Link | None = None
@@ -161,7 +161,7 @@ class EtcdSession:
                 self._link = link
                 link.client.before_login = partial(self._confirm_earlier_member, link)
                 try:
-                    await run_until_first_end(
+                    await run_until_first_completed(
                         self._poll_statuses(link),
                         self._poll_metrics(link),
                         self._find_members(link),
@@ -179,7 +179,7 @@ class EtcdSession:
 
     async def read_position(self) -> DataPosition:
         """Fetch the member's revision, commit index and applied index. Raises `CallError` on failure."""
-        status = _parsed_status(await self._live_client().read(Call.STATUS))
+        status = _parse_status(await self._live_client().read(Call.STATUS))
         return DataPosition(int(status.header.revision), int(status.raft_index), int(status.raft_applied_index))
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
@@ -189,7 +189,7 @@ class EtcdSession:
     def _live_client(self) -> EtcdClient:
         if self._link is None or self._phase is not Phase.LIVE:
             raise CallError(Failure(Cause.UNREACHABLE, "not connected"))
-        if self._is_behind_front:
+        if self._is_behind_balancer:
             raise CallError(Failure(Cause.UNREACHABLE, "a load balancer or proxy chooses the member"))
         return self._link.client
 
@@ -227,8 +227,8 @@ class EtcdSession:
         Any poll rate change is announced first, so that the poll is not considered overdue. All members are polled at
         the same time, so that their indices are comparable.
         """
-        if self._slowdown != self._poll_rate.promised:
-            self._slowdown = self._poll_rate.promised
+        if self._slowdown != self._poll_rate.reported_slowdown:
+            self._slowdown = self._poll_rate.reported_slowdown
             change = ConnectionChange(self._phase, slowdown=self._slowdown, tool=self._tool)
             text = msgspec.json.encode(change).decode()
             self._on_observation(
@@ -238,7 +238,7 @@ class EtcdSession:
                     received_ns=self._now_ns(),
                     kind=Kind.SENT,
                     text=text,
-                    source=PACE,
+                    source=POLL_RATE,
                 )
             )
 
@@ -269,7 +269,7 @@ class EtcdSession:
         had_status = self._has_status
         self._has_status = False
         text, took_ms = await self._read_status(link)
-        status = None if text is None else _parsed_status(text)
+        status = None if text is None else _parse_status(text)
         if status is not None:
             if self._earlier is not None and hexadecimal(status.header.cluster_id) != self._earlier.cluster_id:
                 raise CallError(Failure(Cause.OTHER_CLUSTER, "its cluster ID is another one"))
@@ -303,7 +303,7 @@ class EtcdSession:
         is_slow = took_ms > SLOW_MS + 2 * (self._connect_ms or 0)
         if is_slow and self._now_ns() - self._measured_ns > MEASURE_PERIOD_NS:
             await self._probe(link)
-        if not self._is_behind_front:
+        if not self._is_behind_balancer:
             self._observe(CERTIFICATE, await self._certificate.read_if_due(link.connector))
 
     async def _confirm_earlier_member(self, link: _Link) -> None:
@@ -324,7 +324,7 @@ class EtcdSession:
 
     async def _call(self, link: _Link, call: Call, timeout_s: float = STATUS_TIMEOUT_S) -> tuple[str, float]:
         """Make a call, and return the response and its latency in milliseconds. Raises `CallError` on failure."""
-        if self._is_behind_front:
+        if self._is_behind_balancer:
             text, took_s = await read_from(link.client, call, self._member_id)
             return text, 1000 * took_s
         since_ns = self._now_ns()
@@ -338,7 +338,7 @@ class EtcdSession:
         connect_failure: Failure | None = None
         try:
             with contextlib.suppress(TimeoutError):
-                async with patient_timeout(PROBE_AFTER_S):
+                async with lag_tolerant_timeout(PROBE_AFTER_S):
                     await asyncio.wait({reading})
             if not reading.done() and not self._do_metrics_respond:
                 probing = asyncio.create_task(self._probe(link))
@@ -373,7 +373,7 @@ class EtcdSession:
         try:
             took_s = await link.connector.measure_connect(PROBE_TIMEOUT_S)
         except CallError as error:
-            return None if self._is_behind_front else error.failure
+            return None if self._is_behind_balancer else error.failure
         if took_s is None:
             return None
 
@@ -391,7 +391,7 @@ class EtcdSession:
 
     async def _read_metrics(self, link: _Link) -> None:
         # After a failure, another member may run at this address.
-        is_same_member = self._phase is Phase.LIVE or self._is_behind_front
+        is_same_member = self._phase is Phase.LIVE or self._is_behind_balancer
         if self._earlier is not None:
             expected_id = self._earlier.member_id
         elif is_same_member:
@@ -431,11 +431,11 @@ class EtcdSession:
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
 
         members = await self._read_members(link, status)
-        if status is None or self._is_behind_front or link.finder.is_own_address(self._members, self._member_id):
+        if status is None or self._is_behind_balancer or link.finder.is_own_address(self._members, self._member_id):
             return members
 
-        self._is_behind_front = await link.finder.is_front(link.client)
-        if not self._is_behind_front:
+        self._is_behind_balancer = await link.finder.is_balancer(link.client)
+        if not self._is_behind_balancer:
             return members
         self._members_text = None
         return await self._read_members(link, status)
@@ -462,7 +462,7 @@ class EtcdSession:
         if status is not None and not sender_of(text):
             # A synthesized list can change without a log entry. Only the initial session maintains it.
             self._listed_at = None
-            text = "" if member_behind(self._endpoint.address) else list_of_seen(status, link.finder.seen)
+            text = "" if member_behind(self._endpoint.address) else synthesize_member_list(status, link.finder.seen)
         self._members = parse(MemberList, text) or MemberList()
 
         # Compare only the members, since the header changes with the term.
@@ -480,7 +480,7 @@ class EtcdSession:
                 continue
 
             own_id = self._member_id or self._members.header.member_id
-            addresses = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)
+            addresses = await link.finder.find(self._members, own_id, is_balancer=self._is_behind_balancer)
             if addresses and self._phase is Phase.LIVE:
                 names = self._members.names()
                 addresses_by_name = {
@@ -488,9 +488,9 @@ class EtcdSession:
                 }
                 self._options.on_members(addresses_by_name)
 
-            if self._is_behind_front and (own_address := link.finder.confirmed(own_id)) is not None:
+            if self._is_behind_balancer and (own_address := link.finder.confirmed(own_id)) is not None:
                 self._endpoint = replace(self._endpoint, address=own_address)
-                self._is_behind_front = False
+                self._is_behind_balancer = False
                 return
 
     # Reporting
@@ -500,7 +500,7 @@ class EtcdSession:
             return  # disconnected while the request was in flight
 
         member = self._members.find(self._member_id)
-        may_be_tunnel = failure.cause in _MAY_BE_TUNNEL and not self._is_behind_front
+        may_be_tunnel = failure.cause in _MAY_BE_TUNNEL and not self._is_behind_balancer
         if may_be_tunnel and member is not None and is_forwarded(self._endpoint.address, member):
             failure = replace(failure, diagnosis=Diagnosis.FORWARDED_PORT)
 
@@ -549,7 +549,7 @@ class EtcdSession:
         self._on_observation(connection_observation(self._name, self._epoch, self._now_ns(), change))
 
 
-def _parsed_status(text: str) -> StatusResponse:
+def _parse_status(text: str) -> StatusResponse:
     status = parse(StatusResponse, text)
     if status is None or status.header.member_id == "0":
         raise CallError(Failure(Cause.NOT_FOUND, "the response is not a status of etcd"))

@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.model.member_report import Alarm, Measurement, MemberReport, Sourced
 from helios_protocol.timestamps import NS
 
-STANDS_NS: Final = 7 * NS // 2
+MIN_STALL_NS: Final = 7 * NS // 2
 """Minimum duration of a stall. Chosen as two scrape intervals, with a margin for jitter."""
 PROMPT_MS: Final = 1_000
 """Response delay beyond which a process may have been paused, which would explain any inactivity."""
@@ -16,9 +16,9 @@ NEARLY_FULL: Final = 0.8
 """Fraction of the quota at which a database is nearly full. Chosen to warn before etcd's mixin does at 95%."""
 
 
-def measured_members(facts: RuleContext) -> Iterable[tuple[str, MemberReport]]:
+def measured_members(context: RuleContext) -> Iterable[tuple[str, MemberReport]]:
     """Return (name, report) for each member with current metrics, even if its status is stale."""
-    return facts.evidence.measured.items()
+    return context.evidence.measured.items()
 
 
 def streak(report: MemberReport, holds: Callable[[Measurement], object]) -> list[Measurement]:
@@ -35,46 +35,48 @@ def start_ns(measurements: Sequence[Measurement]) -> int:
     return measurements[0].since_ns or measurements[0].at_ns
 
 
-def covers(facts: RuleContext, measurements: Sequence[Measurement]) -> bool:
+def is_sustained(context: RuleContext, measurements: Sequence[Measurement]) -> bool:
     """Return whether consecutive measurements span at least two scrape intervals."""
-    return bool(measurements) and measurements[-1].at_ns - start_ns(measurements) >= facts.evidence.paced(STANDS_NS)
+    return bool(measurements) and measurements[-1].at_ns - start_ns(measurements) >= context.evidence.scale_duration(
+        MIN_STALL_NS
+    )
 
 
-def standstill(facts: RuleContext, report: MemberReport) -> list[Measurement]:
+def stalled_measurements(context: RuleContext, report: MemberReport) -> list[Measurement]:
     """Return the trailing measurements in which a member responded but made no log syncs and sent no Raft messages."""
-    is_alone = len(facts.members) == 1  # a lone member sends no Raft messages, and only syncs on writes
+    is_alone = len(context.members) == 1  # a lone member sends no Raft messages, and only syncs on writes
 
-    def is_still(measurement: Measurement) -> bool:
+    def is_stalled(measurement: Measurement) -> bool:
         if measurement.syncs or measurement.sent_bytes:
             return False
         if measurement.is_defragmenting or measurement.delay_ms >= PROMPT_MS:
             return False
         return not is_alone or bool(measurement.pending or measurement.failed)
 
-    return streak(report, is_still)
+    return streak(report, is_stalled)
 
 
-def blocked_sending(facts: RuleContext, node: str, report: MemberReport) -> list[Measurement]:
+def blocked_sending(context: RuleContext, node: str, report: MemberReport) -> list[Measurement]:
     """Return the trailing measurements in which a member's outgoing traffic was blocked.
 
     This requires that it sent nothing and that every peer is missing more links than it is. If only its disk were hung,
     its link heartbeats would still arrive.
     """
-    missing = [facts.evidence.missing_links(peer) for peer, _report in measured_members(facts) if peer != node]
-    if report.measurements[-1].links is None or min(missing, default=0) <= facts.evidence.missing_links(node):
+    missing = [context.evidence.missing_links(peer) for peer, _report in measured_members(context) if peer != node]
+    if report.measurements[-1].links is None or min(missing, default=0) <= context.evidence.missing_links(node):
         return []
     return streak(report, lambda measurement: not measurement.sent_bytes and measurement.delay_ms < PROMPT_MS)
 
 
-def find_alarm(facts: RuleContext, kind: str) -> Sourced[Alarm] | None:
+def find_alarm(context: RuleContext, kind: str) -> Sourced[Alarm] | None:
     """Return an active alarm of the given kind, or None.
 
     Uses the most up-to-date member, since a partitioned member does not see alarms being raised or disarmed.
     """
     reports = (
         observer.report
-        for node, observer in facts.evidence.valid_observers.items()
-        if facts.evidence.status(node) is not None
+        for node, observer in context.evidence.valid_observers.items()
+        if context.evidence.status(node) is not None
     )
     statuses = [report.status for report in reports if report.status is not None]
     latest = max(statuses, key=lambda status: (status.value.applied_index or 0, status.at_ns), default=None)

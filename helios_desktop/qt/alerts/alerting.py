@@ -178,6 +178,6 @@ class _Cluster:
         for alert in alerts:
             if alert.number not in self._events and monitor is not None:
                 self._events[alert.number] = event_of_alert(monitor.log, alert)
-        kept = {alert.number for alert in alerts}
-        self._events = {number: event for number, event in self._events.items() if number in kept}
-        self.seen &= kept
+        current_numbers = {alert.number for alert in alerts}
+        self._events = {number: event for number, event in self._events.items() if number in current_numbers}
+        self.seen &= current_numbers

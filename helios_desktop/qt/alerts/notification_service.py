@@ -33,13 +33,13 @@ class NotificationService:
     fail for any reason; the next call tries again.
 
     Args:
-        program: The name of the desktop entry, without `.desktop`.
+        app_id: The name of the desktop entry, without `.desktop`.
         icon: The absolute path of the application icon.
         clicked: Called with the key of a notification that was clicked.
     """
 
-    def __init__(self, program: str, icon: Path, clicked: Callable[[Any], None]) -> None:
-        self._program = program
+    def __init__(self, app_id: str, icon: Path, clicked: Callable[[Any], None]) -> None:
+        self._app_id = app_id
         self._icon = icon
         self._clicked = clicked
         self._ids: dict[Hashable, int] = {}
@@ -67,7 +67,7 @@ class NotificationService:
         """
         async with self._connected() as bus:
             has_markup = await _has_markup(bus)
-            message = notify_message(self._program, self._icon, notice, self._ids.get(key, 0), has_markup=has_markup)
+            message = notify_message(self._app_id, self._icon, notice, self._ids.get(key, 0), has_markup=has_markup)
             (self._ids[key],) = await _call(bus, message)
 
     async def withdraw(self, key: Hashable) -> None:
@@ -89,7 +89,7 @@ class NotificationService:
         # which D-Bus allows no hyphen. Remove it when Qt escapes the name.
         path = "/com/canonical/unity/launcherentry/1"
         update = {"count": Variant("x", count), "count-visible": Variant("b", count > 0)}
-        body = [f"application://{self._program}.desktop", update]
+        body = [f"application://{self._app_id}.desktop", update]
         with suppress(NoServiceError):
             async with self._connected() as bus:
                 await bus.send(Message.new_signal(path, LAUNCHER, "Update", "sa{sv}", body))
@@ -137,11 +137,11 @@ class NotificationService:
                 del self._ids[key]
 
 
-def notify_message(program: str, icon: Path, notice: Notice, replaces: int, *, has_markup: bool) -> Message:
+def notify_message(app_id: str, icon: Path, notice: Notice, replaces: int, *, has_markup: bool) -> Message:
     """Build the D-Bus `Notify` call that shows a notification.
 
     Args:
-        program: The name of the desktop entry, without `.desktop`.
+        app_id: The name of the desktop entry, without `.desktop`.
         icon: The absolute path of the application icon.
         notice: The title, body, urgency and sound.
         replaces: The service's ID of the notification to replace, or 0 for none.
@@ -149,7 +149,7 @@ def notify_message(program: str, icon: Path, notice: Notice, replaces: int, *, h
     """
     hints = {
         "urgency": Variant("y", _URGENCIES[notice.urgency]),
-        "desktop-entry": Variant("s", program),
+        "desktop-entry": Variant("s", app_id),
         # Some desktops play their own sound otherwise.
         **({"sound-name": Variant("s", notice.sound)} if notice.sound else {"suppress-sound": Variant("b", True)}),
     }

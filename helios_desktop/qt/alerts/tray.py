@@ -12,7 +12,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.text_utils import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.notifications import Notice
-from helios_desktop.qt.clusters.cluster_menu import WORST_FIRST, state_of
+from helios_desktop.qt.clusters.cluster_menu import WORST_FIRST, cluster_status
 from helios_desktop.qt.style.theme import DARK, LEVEL_GLYPHS, TILE
 
 SIZES_PX: Final = (16, 22, 32, 48, 64)
@@ -66,7 +66,7 @@ class Tray(QObject):
 
     def refresh(self) -> None:
         """Update the icon and its tooltip."""
-        self._states = tuple((cluster, *state_of(cluster)) for cluster in self._opened())
+        self._states = tuple((cluster, *cluster_status(cluster)) for cluster in self._opened())
         level = min((level for _opened, level, _text in self._states), key=WORST_FIRST.index, default=Health.UNKNOWN)
         if level is not self.level:
             self.level = level

@@ -29,20 +29,20 @@ class AlertController:
 
     Args:
         app: The running application.
-        program: The source of the open clusters, their mute state and the journal directory.
+        manager: The source of the open clusters, their mute state and the journal directory.
         window: The window that the tray icon raises and closes.
         settings: The user's settings.
     """
 
-    def __init__(self, app: QApplication, program: ClusterManager, window: MainWindow, settings: LiveSettings) -> None:
+    def __init__(self, app: QApplication, manager: ClusterManager, window: MainWindow, settings: LiveSettings) -> None:
         self._app = app
         self._window = window
         self._settings = settings
         self._tasks = Tasks()
         self._shown_count = 0
         self._service: NotificationService | None = None
-        self.alerting = Alerting(program.fleet, settings, program.journals, program.mutes)
-        self.tray = Tray(lambda: program.fleet.opened, self._count)
+        self.alerting = Alerting(manager.fleet, settings, manager.journals, manager.mutes)
+        self.tray = Tray(lambda: manager.fleet.opened, self._count)
         self.desktop = DesktopNotifications(self.alerting, self._fall_back, settings, self._tasks)
         self.alerting.changed.connect(self._show_alerts)
         self.tray.window_requested.connect(window.bring_to_front)

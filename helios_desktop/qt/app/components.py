@@ -64,7 +64,7 @@ class AppComponents:
             settings = LiveSettings(SettingsFile())
             journals = journal_folder()
 
-        self._program = ClusterManager(
+        self._manager = ClusterManager(
             demo,
             time.time_ns,
             SavedClusters(),
@@ -73,11 +73,11 @@ class AppComponents:
             scratch=scratch,
             limits=lambda: _limits(settings),
         )
-        self._session = SessionRestore(self._program, SessionFile(journals.parent / SESSION_FILE))
-        self.host = WindowHost(app, self._program, self._session, layout, settings, THEMES[theme] if theme else None)
+        self._session = SessionRestore(self._manager, SessionFile(journals.parent / SESSION_FILE))
+        self.host = WindowHost(app, self._manager, self._session, layout, settings, THEMES[theme] if theme else None)
         window = self.host.window
         self._session.ask = window.questions.ask
-        self._alerts = AlertController(app, self._program, window, settings)
+        self._alerts = AlertController(app, self._manager, window, settings)
 
         # Defer the banner: the error may occur during painting, when the layout must not change.
         self.errors = ErrorReporter(lambda text: QTimer.singleShot(0, window, partial(window.show_error, text)))
@@ -85,12 +85,12 @@ class AppComponents:
 
     def start_services(self) -> None:
         """Start watching the settings, delivering alerts, serving later launches and deleting expired history."""
-        program = self._program
-        self.host.settings.watch(program.saved_clusters.path)
+        manager = self._manager
+        self.host.settings.watch(manager.saved_clusters.path)
         if self._instance is not None:
             self._alerts.begin()
-            self._instance.serve(lambda request: self._tasks.start(open_forwarded_request(request, program, self.host)))
-            self._tasks.start(program.apply_retention(), "retention")
+            self._instance.serve(lambda request: self._tasks.start(open_forwarded_request(request, manager, self.host)))
+            self._tasks.start(manager.apply_retention(), "retention")
 
     def start_session(self, request: OpenRequest) -> None:
         """Keep the session file up to date. If `request` is empty and the settings allow it, restore the session."""
@@ -106,7 +106,7 @@ class AppComponents:
         await self._tasks.close()
         await self._alerts.close()
         await self.host.shut_down()
-        await self._program.fleet.end()
+        await self._manager.fleet.end()
 
 
 def _limits(settings: LiveSettings) -> RetentionLimits:

@@ -33,7 +33,7 @@ async def take_screenshot(window: MainWindow, screenshot: Screenshot) -> None:
     """Save an image of `window` once the delay has passed and its panels have loaded. Raises `ScreenshotError`."""
     await asyncio.sleep(screenshot.after_s)
     await _wait_until_loaded(window)
-    _save_picture(window, screenshot.path)
+    _save_image(window, screenshot.path)
 
 
 async def _wait_until_loaded(window: MainWindow) -> None:
@@ -47,13 +47,13 @@ async def _wait_until_loaded(window: MainWindow) -> None:
             await asyncio.sleep(0.05)
 
 
-def _save_picture(window: MainWindow, path: Path) -> None:
+def _save_image(window: MainWindow, path: Path) -> None:
     window.throttle.refresh()
-    picture = QBuffer()
-    writer = QImageWriter(picture, os.fsencode(path.suffix.removeprefix(".").lower()))
+    buffer = QBuffer()
+    writer = QImageWriter(buffer, os.fsencode(path.suffix.removeprefix(".").lower()))
     if not writer.write(window.grab().toImage()):
         raise ScreenshotError(f"Cannot write {path}: the file name does not end in .png.")
     try:
-        write_atomically(path, bytes(picture.data().data()))
+        write_atomically(path, bytes(buffer.data().data()))
     except OSError as error:
         raise ScreenshotError(f"Cannot write {path}: {error.strerror}.") from None

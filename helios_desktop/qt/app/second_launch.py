@@ -10,13 +10,13 @@ from helios_desktop.core.config.resolve import (
 )
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.sources.net.endpoint import Question
-from helios_desktop.demo.demo_cluster import why_no_demo
+from helios_desktop.demo.demo_cluster import format_demo_error
 from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 
 
-async def open_forwarded_request(request: OpenRequest, program: ClusterManager, host: WindowHost) -> None:
+async def open_forwarded_request(request: OpenRequest, manager: ClusterManager, host: WindowHost) -> None:
     """Raise the window and open the cluster, recording or link requested by a second launch."""
     window = host.window
     if request.activation_token:
@@ -29,19 +29,19 @@ async def open_forwarded_request(request: OpenRequest, program: ClusterManager, 
             window.show_error("")
             await host.open_recording(request.recording, reanalyzes=request.reanalyzes)
         elif request.source.is_demo:
-            program.demo_options = request.demo
-            window.view.navigator.show(await program.fleet.open_demo())
+            manager.demo_options = request.demo
+            window.view.navigator.show(await manager.fleet.open_demo())
         elif request.source.name:
-            await _open_forwarded_cluster(request.source, program, host)
+            await _open_forwarded_cluster(request.source, manager, host)
         elif request.link:
             window.follow_link(request.link)
     except OSError as error:
-        window.show_error(why_no_demo(error))
+        window.show_error(format_demo_error(error))
     except (ResolveError, RecordingError) as error:
         window.show_error(str(error))
 
 
-async def _open_forwarded_cluster(source: SourceOptions, program: ClusterManager, host: WindowHost) -> None:
+async def _open_forwarded_cluster(source: SourceOptions, manager: ClusterManager, host: WindowHost) -> None:
     """Show the cluster requested by a second launch.
 
     An open cluster keeps its settings, even during an outage, unless the request has explicit options and the cluster
@@ -50,14 +50,14 @@ async def _open_forwarded_cluster(source: SourceOptions, program: ClusterManager
     # The user is not at this process's terminal, so prompt for credentials and approvals in the GUI.
     try:
         config = await resolve_cluster(
-            source, saved_clusters=program.saved_clusters, secrets=program.secrets, environment={}, prompt=_leave_empty
+            source, saved_clusters=manager.saved_clusters, secrets=manager.secrets, environment={}, prompt=_leave_empty
         )
     except ApprovalNeededError as error:
         config = error.config
 
     window = host.window
     window.show_error("")
-    cluster = program.fleet.find(config)
+    cluster = manager.fleet.find(config)
     has_options = source != SourceOptions(name=source.name)
     if cluster is not None and not cluster.is_dead and (cluster.is_connected or not has_options):
         window.view.navigator.show(cluster)
@@ -66,7 +66,7 @@ async def _open_forwarded_cluster(source: SourceOptions, program: ClusterManager
         if has_options:
             window.show_error("Options ignored: this cluster is already connected. To change it, use Edit connection.")
     elif config.lacks_login:
-        window.sign_in(config)
+        window.log_in(config)
     else:
         await host.connect(config)
 

@@ -20,9 +20,9 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.demo.demo_cluster import why_no_demo
+from helios_desktop.demo.demo_cluster import format_demo_error
 from helios_desktop.qt.app.cluster_manager import ClusterManager
-from helios_desktop.qt.connect.config_builder import TargetError, make_config, unsaved_cluster
+from helios_desktop.qt.connect.config_builder import FieldError, make_config, unsaved_cluster
 from helios_system.tasks import report_error
 
 SUCCESS_AFTER_S: Final = 10.0
@@ -85,7 +85,7 @@ class SessionRestore:
     If the user declines to enter a missing password, the cluster is opened anyway and shown as not monitored.
 
     Args:
-        program: The cluster manager.
+        manager: The cluster manager.
         file: The session file.
 
     Attributes:
@@ -93,10 +93,10 @@ class SessionRestore:
         ask: A callback that prompts for an unsaved password, or None to skip prompting.
     """
 
-    def __init__(self, program: ClusterManager, file: SessionFile) -> None:
+    def __init__(self, manager: ClusterManager, file: SessionFile) -> None:
         self.shown: OpenCluster | None = None
         self.ask: Ask | None = None
-        self._program = program
+        self._manager = manager
         self._file = file
         self._remaining: tuple[LastCluster, ...] = ()
         self._attempts = 0
@@ -112,7 +112,7 @@ class SessionRestore:
         """
         if not restores:
             await self._wait_for_cluster()
-        stop = self._program.fleet.listen(self._changed.set)
+        stop = self._manager.fleet.listen(self._changed.set)
         try:
             async with asyncio.TaskGroup() as group:
                 if restores:
@@ -126,9 +126,9 @@ class SessionRestore:
     async def _wait_for_cluster(self) -> None:
         # Opening the demo must not overwrite a session that has real clusters.
         keeps_last = any(cluster.saved_cluster for cluster in self._file.read().clusters)
-        stop = self._program.fleet.listen(self._changed.set)
+        stop = self._manager.fleet.listen(self._changed.set)
         try:
-            while not any(opened.demo is None or not keeps_last for opened in self._program.fleet.opened):
+            while not any(opened.demo is None or not keeps_last for opened in self._manager.fleet.opened):
                 await self._changed.wait()
                 self._changed.clear()
         finally:
@@ -167,12 +167,12 @@ class SessionRestore:
         saved = cluster.saved_cluster
         try:
             if saved is None:
-                await self._program.fleet.open_demo()
+                await self._manager.fleet.open_demo()
             else:
                 await self._open_saved(saved)
         except OSError as error:
-            errors.append(why_no_demo(error))
-        except TargetError as error:
+            errors.append(format_demo_error(error))
+        except FieldError as error:
             errors.append(str(error))
         except Exception as error:  # noqa: BLE001 - an error in one cluster must not prevent the others from opening
             report_error(error, "restoring a cluster of the last session")
@@ -183,21 +183,21 @@ class SessionRestore:
 
     async def _open_saved(self, last: SavedCluster) -> None:
         try:
-            saved = self._program.saved_clusters.by_id(last.id) if last.id else last
+            saved = self._manager.saved_clusters.by_id(last.id) if last.id else last
         except SavedClusterError:
             saved = last  # a broken clusters file must not prevent monitoring
         if saved is None:
             return  # the user has deleted it
 
-        credentials = await CredentialStore(self._program.saved_clusters, self._program.secrets).load(saved)
+        credentials = await CredentialStore(self._manager.saved_clusters, self._manager.secrets).load(saved)
         if credentials is None and self.ask is not None:
             credentials = await ask_for_password(saved, self.ask)
         try:
             config = make_config(saved, credentials or Credentials())
-        except TargetError as error:
+        except FieldError as error:
             name = saved.name or ", ".join(saved.addresses)
-            raise TargetError(error.field, f"{name} is not monitored. {error}") from error
-        await self._program.fleet.open(dataclasses.replace(config, last_username=saved.username))
+            raise FieldError(error.field, f"{name} is not monitored. {error}") from error
+        await self._manager.fleet.open(dataclasses.replace(config, last_username=saved.username))
 
     async def _reset_attempts(self) -> None:
         await asyncio.sleep(SUCCESS_AFTER_S)
@@ -216,7 +216,7 @@ class SessionRestore:
 
     def _session(self) -> LastSession:
         opened = [
-            LastCluster(_saved_cluster_of(cluster), cluster is self.shown) for cluster in self._program.fleet.opened
+            LastCluster(_saved_cluster_of(cluster), cluster is self.shown) for cluster in self._manager.fleet.opened
         ]
         return LastSession((*opened, *self._remaining), self._attempts)
 

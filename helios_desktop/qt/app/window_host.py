@@ -15,7 +15,7 @@ from helios_desktop.core.model.observation import Diagnosis, Observation
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.loader import RecordingLoader
-from helios_desktop.demo.demo_cluster import why_no_demo
+from helios_desktop.demo.demo_cluster import format_demo_error
 from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import SessionRestore
 from helios_desktop.qt.live_settings import LiveSettings
@@ -31,7 +31,7 @@ class WindowHost:
 
     Args:
         app: The Qt application, to which the theme is applied.
-        program: The cluster manager.
+        manager: The cluster manager.
         session: The session, whose `shown` attribute is kept up to date.
         layout: Storage for the window geometry and layout.
         settings: The user's settings.
@@ -41,21 +41,21 @@ class WindowHost:
     def __init__(
         self,
         app: QApplication,
-        program: ClusterManager,
+        manager: ClusterManager,
         session: SessionRestore,
         layout: QSettings,
         settings: LiveSettings,
         theme: Theme | None,
     ) -> None:
-        self._program = program
+        self._manager = manager
         self._session = session
-        self._opener = RecordingLoader(program.scratch)
+        self._loader = RecordingLoader(manager.scratch)
 
         self.settings = settings
-        self.saved_clusters = program.saved_clusters
-        self.secrets = program.secrets
-        self.journals = program.journals
-        self.mutes = program.mutes
+        self.saved_clusters = manager.saved_clusters
+        self.secrets = manager.secrets
+        self.journals = manager.journals
+        self.mutes = manager.mutes
         self._last_message = ""
         self._last_monitor: Monitor | None = None
         self._tasks = Tasks()
@@ -65,9 +65,9 @@ class WindowHost:
         self._navigator.shown_changed.connect(self._follow_navigator)
         self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self.close(cluster)))
 
-        program.secrets.warn = self.window.show_error
-        program.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
-        self._stop_listening = program.fleet.listen(self._on_fleet_changed)
+        manager.secrets.warn = self.window.show_error
+        manager.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
+        self._stop_listening = manager.fleet.listen(self._on_fleet_changed)
 
     async def shut_down(self) -> None:
         """Close the window, and wait until it has stopped its tasks and closed its files."""
@@ -80,7 +80,7 @@ class WindowHost:
     @property
     def opened(self) -> tuple[OpenCluster, ...]:
         """All open clusters."""
-        return self._program.fleet.opened
+        return self._manager.fleet.opened
 
     async def start_demo(self) -> None:
         """Open the demo cluster and show it.
@@ -89,13 +89,13 @@ class WindowHost:
             DemoError: The demo cannot be started.
         """
         try:
-            await self._show(self._program.fleet.open_demo())
+            await self._show(self._manager.fleet.open_demo())
         except OSError as error:
-            raise DemoError(why_no_demo(error)) from error
+            raise DemoError(format_demo_error(error)) from error
 
     async def connect(self, config: ClusterConfig) -> None:
         """Open a cluster and show it. Connection failures are shown in the GUI rather than raised."""
-        fleet = self._program.fleet
+        fleet = self._manager.fleet
 
         if config.begins_history and (replaced := self._navigator.cluster) is not None:
             await fleet.close(replaced)  # otherwise its journal would keep recording the new cluster
@@ -103,7 +103,7 @@ class WindowHost:
 
     async def reconfigure(self, cluster: OpenCluster, config: ClusterConfig) -> None:
         """Apply new settings to an open cluster, preserving its history."""
-        await self._program.fleet.reconfigure(cluster, config)
+        await self._manager.fleet.reconfigure(cluster, config)
 
     async def _show(self, opening: Awaitable[OpenCluster]) -> None:
         has_gone_back = self._navigator.begin_loading()
@@ -119,7 +119,7 @@ class WindowHost:
             if any(connection.attempt or connection.opened_ns for connection in connections):
                 stop()
                 if any(connection.diagnosis is Diagnosis.LOGIN_REQUIRED for connection in connections):
-                    self.window.sign_in(monitor.config)
+                    self.window.log_in(monitor.config)
 
         stop = monitor.listen(check)
 
@@ -142,7 +142,7 @@ class WindowHost:
         dialog = ProgressDialog("Analyzing the recording" if reanalyzes else "Opening the recording", window)
         run = partial(dialog.run, should_stop=is_unwanted)
         try:
-            replay, warning = await self._opener.open(path, self._program.now_ns(), reanalyzes=reanalyzes, run=run)
+            replay, warning = await self._loader.open(path, self._manager.now_ns(), reanalyzes=reanalyzes, run=run)
         except CancelledError:
             return
 
@@ -153,7 +153,7 @@ class WindowHost:
 
     async def close(self, cluster: OpenCluster) -> None:
         """Stop monitoring a cluster and notify the user."""
-        await self._program.fleet.close(cluster)
+        await self._manager.fleet.close(cluster)
         self.window.panels.banner.confirm(f"{cluster.shown_config.name} was closed, and is no longer monitored.")
 
     def _follow_navigator(self) -> None:

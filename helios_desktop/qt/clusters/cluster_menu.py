@@ -18,14 +18,14 @@ from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.wording.connection_text import gateways_text, shown_level
+from helios_desktop.qt.wording.connection_text import display_level, gateways_text
 
 WORST_FIRST: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
 _MAX_SAVED: Final = 12
 """Maximum number of saved clusters in the menu. The start page lists all of them."""
 
 
-def state_of(opened: OpenCluster) -> tuple[Health, str]:
+def cluster_status(opened: OpenCluster) -> tuple[Health, str]:
     """Return an open cluster's displayed health level and a one-line status, such as "Connecting…"."""
     source = opened.monitor
     if source is None:
@@ -34,9 +34,9 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
         return Health.UNKNOWN, "Starting…" if opened.is_seeding else "Connecting…"
 
     health = assess(source.state, source.now_ns())
-    level = shown_level(source.state, health)
-    is_blind = health.level is Health.UNKNOWN and level in (Health.DEGRADED, Health.CRITICAL)
-    return level, "No data" if is_blind else opened.names.shorten(health.headline)
+    level = display_level(source.state, health)
+    has_no_data = health.level is Health.UNKNOWN and level in (Health.DEGRADED, Health.CRITICAL)
+    return level, "No data" if has_no_data else opened.names.shorten(health.headline)
 
 
 class ClusterMenu:
@@ -105,7 +105,7 @@ class ClusterMenu:
 
         colours = {Health.DEGRADED: theme.warning, Health.CRITICAL: theme.critical}
         for opened in self._host.opened:
-            level, headline = state_of(opened)
+            level, headline = cluster_status(opened)
             if self._unseen[opened]:
                 headline += f", {plural(self._unseen[opened], 'new incident')}"
             if self._host.mutes.until_ns(opened.key) is not None:

@@ -17,7 +17,7 @@ from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.text_utils import plural
-from helios_desktop.core.monitor.journal_lookup import list_histories
+from helios_desktop.core.monitor.journal_lookup import list_journals
 from helios_desktop.core.recordings.seek import state_at
 from helios_desktop.core.system.files import size_of
 from helios_desktop.qt.style.dimensions import OUTDENT, dimensions_for, scaled
@@ -125,7 +125,7 @@ def read_histories(folder: Path) -> list[RecentRecording]:
             size_bytes=size_of(history.path),
             error=history.error,
         )
-        for history in list_histories(folder)
+        for history in list_journals(folder)
         if history.last_ns
     ]
 

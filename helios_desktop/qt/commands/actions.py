@@ -18,7 +18,7 @@ class ActionContext:
         is_connected: Whether the current cluster is being monitored live.
         has_history: Whether the current cluster has a journal or is a recording.
         has_live: Whether a live cluster is displayed, or is open behind a recording.
-        in_front: The target of *Close*, such as `the recording`, or "" if there is nothing to close.
+        close_target: The target of *Close*, such as `the recording`, or "" if there is nothing to close.
         is_start_page: Whether the start page is displayed.
         is_demo: Whether the current cluster is the built-in demo.
         is_helios: Whether the current cluster, live or recorded, is a Helios cluster.
@@ -29,7 +29,7 @@ class ActionContext:
     is_connected: bool = False
     has_history: bool = False
     has_live: bool = False
-    in_front: str = ""
+    close_target: str = ""
     is_start_page: bool = False
     is_demo: bool = False
     is_helios: bool = False

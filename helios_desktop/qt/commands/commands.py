@@ -61,7 +61,7 @@ class Commands(QObject):
         self._context = ActionContext()
         self._declared = {action.id: action for action in actions}
         self._qt_actions = {action.id: self._create(action) for action in self._declared.values()}
-        self._explained: list[tuple[QWidget, str]] = []
+        self._tooltip_widgets: list[tuple[QWidget, str]] = []
         # This keeps the shortcuts working if the menu bar is hidden.
         window.addActions(list(self._qt_actions.values()))
         self._update()
@@ -96,7 +96,7 @@ class Commands(QObject):
 
     def explain(self, widget: QWidget, name: str) -> None:
         """Keep `widget`'s tooltip in sync with the title, shortcut and availability of the action with ID `name`."""
-        self._explained.append((widget, name))
+        self._tooltip_widgets.append((widget, name))
         self._explain(widget, name)
 
     def _create(self, action: Action) -> QAction:
@@ -120,7 +120,7 @@ class Commands(QObject):
             qt_action.setToolTip(disabled_reason or action.tip or self.title(action))
             qt_action.setEnabled(not disabled_reason)
             qt_action.setVisible(not (action.is_for_etcd and self._context.is_helios))
-        for widget, name in self._explained:
+        for widget, name in self._tooltip_widgets:
             self._explain(widget, name)
 
     def _title_with_mnemonic(self, action: Action) -> str:
@@ -128,19 +128,20 @@ class Commands(QObject):
 
     def _explain(self, widget: QWidget, name: str) -> None:
         action = self._declared[name]
-        keys = shown_keys(action.keys)
-        words = action.tip or self.title(action)
+        keys = format_shortcut(action.keys)
+        description = action.tip or self.title(action)
         show_tip(
-            widget, "\n".join(filter(None, (f"{words} ({keys})" if keys else words, self.disabled_reason(action))))
+            widget,
+            "\n".join(filter(None, (f"{description} ({keys})" if keys else description, self.disabled_reason(action)))),
         )
 
 
-def shown_keys(keys: str) -> str:
+def format_shortcut(keys: str) -> str:
     """Format the first shortcut of a list such as `Ctrl+F; /` in the platform's native notation."""
-    signs = {"Left": "←", "Right": "→", "Up": "↑", "Down": "↓"}
+    arrows = {"Left": "←", "Right": "→", "Up": "↑", "Down": "↓"}
     text = QKeySequence(keys.partition("; ")[0]).toString(QKeySequence.SequenceFormat.NativeText)
     *modifiers, last = text.split("+") if not text.endswith("+") else [text]
-    return "+".join((*modifiers, signs.get(last, last)))
+    return "+".join((*modifiers, arrows.get(last, last)))
 
 
 class Menus:

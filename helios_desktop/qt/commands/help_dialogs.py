@@ -22,7 +22,7 @@ TUTORIAL: Final = "tutorial.md"
 _GROUP: Final = re.compile(r"^:caption: (.+)\n(?::.*\n)*([^`]*)", re.MULTILINE)
 """Pattern that captures the caption and entries of a `toctree` in the index, skipping its other options."""
 _HEADING_PX: Final = 28
-_PICTURE_PX: Final = 720
+_IMAGE_WIDTH_PX: Final = 720
 
 
 def about_box(parent: QWidget) -> QMessageBox:
@@ -110,7 +110,7 @@ class _Page(QTextBrowser):
         if kind != QTextDocument.ResourceType.ImageResource or resource is None:
             return resource
         # WORKAROUND(PySide6 6.12): Qt does not fit images to the page. Remove it when Qt does that for Markdown.
-        return QImage.fromData(resource).scaledToWidth(_PICTURE_PX, Qt.TransformationMode.SmoothTransformation)
+        return QImage.fromData(resource).scaledToWidth(_IMAGE_WIDTH_PX, Qt.TransformationMode.SmoothTransformation)
 
 
 def _docs_folder() -> Path:

@@ -20,7 +20,14 @@ from PySide6.QtWidgets import (
 from shiboken6 import isValid
 
 from helios_desktop.core.model.text_utils import plural
-from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, QuerySource, Source, Titles, normalize
+from helios_desktop.qt.commands.palette_entries import (
+    WORD_START,
+    PaletteEntry,
+    QuerySource,
+    Source,
+    TitleIndex,
+    normalize,
+)
 from helios_desktop.qt.style.dimensions import MARGIN, scaled
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol, line_icon
 from helios_desktop.qt.style.style_sheet import PAD
@@ -61,7 +68,7 @@ class PaletteModel(QAbstractListModel):
     def show(self, entries: Sequence[PaletteEntry], recent: Sequence[str]) -> None:
         """Replace the entries. `recent` lists the IDs of recently used entries, most recent first."""
         self._entries = entries
-        self._titles = Titles(
+        self._titles = TitleIndex(
             [(entry.title, f"{entry.group} {entry.label} {entry.detail} {entry.synonyms}") for entry in entries]
         )
         ages = {name: age for age, name in enumerate(recent)}
@@ -152,15 +159,15 @@ class PaletteDelegate(QStyledItemDelegate):
         """Draw a group heading or an entry."""
         theme = self.theme
         entry = self._model.entry(index.row())
-        room = QRectF(option.rect)
-        middle = room.center().y()
+        area = QRectF(option.rect)
+        middle = area.center().y()
         if entry is None:
-            draw_text(painter, room.left() + 20, middle + 2, str(index.data()), colour=theme.text_secondary)
+            draw_text(painter, area.left() + 20, middle + 2, str(index.data()), colour=theme.text_secondary)
             return
 
         is_current = bool(option.state & QStyle.StateFlag.State_Selected)
         if is_current:
-            draw_background(painter, room.adjusted(8, 0, -8, 0), theme.dialog_button)
+            draw_background(painter, area.adjusted(8, 0, -8, 0), theme.dialog_button)
 
         muted = theme.text_secondary if is_current else theme.text_tertiary
         if entry.disabled_reason:
@@ -169,27 +176,27 @@ class PaletteDelegate(QStyledItemDelegate):
             hint = entry.keys or "Enter"
         else:
             hint = entry.keys
-        hint_left = room.right() - 20 - measure_text(hint)
+        hint_left = area.right() - 20 - measure_text(hint)
         draw_text(painter, hint_left, middle, hint, colour=muted)
         right = hint_left - 12
 
         symbol = "check" if entry.is_on else entry.symbol
         colour = theme.accent if symbol == "star" else theme.text_secondary
-        draw_symbol(painter, symbol, QPointF(room.left() + 28, middle), colour)
+        draw_symbol(painter, symbol, QPointF(area.left() + 28, middle), colour)
 
         text_colour = muted if entry.disabled_reason else theme.text
         title_letters = self._model.letters(index.row())
-        left = room.left() + 44
+        left = area.left() + 44
         left = _draw_marked(painter, left, middle, entry.title, bold=title_letters, colour=text_colour, right=right)
         if entry.label:
             left = draw_environment(painter, QPointF(left + 8, middle), entry.label, theme)
 
         words = self._model.words
         detail = entry.disabled_reason or entry.detail
-        detail_letters = _beginnings(detail, words)
-        if not (title_letters or detail_letters or entry.disabled_reason) and _beginnings(entry.synonyms, words):
+        detail_letters = _prefix_positions(detail, words)
+        if not (title_letters or detail_letters or entry.disabled_reason) and _prefix_positions(entry.synonyms, words):
             detail = f"also: {entry.synonyms}"
-            detail_letters = _beginnings(detail, words)
+            detail_letters = _prefix_positions(detail, words)
         _draw_marked(painter, left + 8, middle, detail, bold=detail_letters, colour=theme.text_secondary, right=right)
 
 
@@ -208,7 +215,7 @@ def _draw_marked(
     return left
 
 
-def _beginnings(text: str, words: Sequence[str]) -> frozenset[int]:
+def _prefix_positions(text: str, words: Sequence[str]) -> frozenset[int]:
     """Return the character positions in `text` where any of `words` matches the start of a word."""
     normalized_text = normalize(text)
     positions: set[int] = set()

@@ -22,13 +22,13 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.time_parser import BeforeEnd, TimeParseError, parse_instant, resolve
 from helios_desktop.qt.commands.actions import plain_title
-from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands, shown_keys
+from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands, format_shortcut
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
 from helios_desktop.qt.wording.connection_text import gateways_text
 from helios_desktop.qt.wording.event_text import incident_symbol
 from helios_protocol.timestamps import NS, EpochNs
 
-_MAX_LETTERS: Final = 100
+_MAX_QUERY_LENGTH: Final = 100
 """Maximum query length. Longer queries are truncated."""
 _DAY_NS: Final = 86_400 * NS
 _MAX_INCIDENTS: Final = 50
@@ -45,7 +45,7 @@ class Match(NamedTuple):
     letters: frozenset[int]
 
 
-class Titles:
+class TitleIndex:
     """A searchable list of titles.
 
     Args:
@@ -66,8 +66,8 @@ class Titles:
             recent: Maps title indices to recency ranks, with 0 as the most recent. Used only to break ties.
         """
         recent = recent or {}
-        text = normalize(query[:_MAX_LETTERS]).strip()
-        patterns = [(_beginning(word), _letters_in_order(word)) for word in text.split()]
+        text = normalize(query[:_MAX_QUERY_LENGTH]).strip()
+        patterns = [(_prefix_pattern(word), _subsequence_pattern(word)) for word in text.split()]
 
         ranking = []
         for index, (title, keywords) in enumerate(self._titles):
@@ -102,11 +102,11 @@ def normalize(text: str) -> str:
 WORD_START: Final = r"(?<![^\W_])"
 
 
-def _beginning(word: str) -> re.Pattern[str]:
+def _prefix_pattern(word: str) -> re.Pattern[str]:
     return re.compile(WORD_START + "".join(f"({re.escape(letter)})" for letter in word))
 
 
-def _letters_in_order(word: str) -> re.Pattern[str]:
+def _subsequence_pattern(word: str) -> re.Pattern[str]:
     """Compile a pattern that matches `word` as a subsequence.
 
     The pattern skips to the next occurrence of each letter, so no title can cause excessive backtracking.
@@ -172,7 +172,7 @@ def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
             "Actions",
             qt_action.trigger,
             detail=plain_title(menus[action.place]),
-            keys=shown_keys(action.keys),
+            keys=format_shortcut(action.keys),
             disabled_reason=commands.disabled_reason(action),
             is_on=qt_action.isChecked(),
             synonyms=action.synonyms,
@@ -200,14 +200,14 @@ def node_entries(
             role = member.lost_text
             symbol = "cross"
         short = short_names(source.state.members).of(name)
-        words = _NODE_SYNONYMS if short == name else f"{name} {_NODE_SYNONYMS}"
+        synonyms = _NODE_SYNONYMS if short == name else f"{name} {_NODE_SYNONYMS}"
         yield PaletteEntry(
             id=f"node.{name}",
             title=short,
             group="Nodes",
             run=partial(go_to, name),
             detail=role,
-            synonyms=words,
+            synonyms=synonyms,
             symbol=symbol,
         )
         only = f"Only {short} in the timeline"

@@ -7,7 +7,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QGridLayout, QWidget
 
 from helios_desktop.qt.commands.actions import plain_title
-from helios_desktop.qt.commands.commands import MENUS, Commands, shown_keys
+from helios_desktop.qt.commands.commands import MENUS, Commands, format_shortcut
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.widgets.buttons import make_button
 from helios_desktop.qt.widgets.dialogs import MEDIUM, PADDING, ModalDialog
@@ -57,7 +57,7 @@ def _group(heading: str, shortcuts: Iterable[tuple[str, str]]) -> QGridLayout:
     rows.setSpacing(GAP // 2)
     rows.addWidget(make_label(heading, kind="heading"), 0, 0)
     for row, (title, keys) in enumerate(shortcuts, 1):
-        shown = " or ".join(map(shown_keys, keys.split("; ")))
+        shown = " or ".join(map(format_shortcut, keys.split("; ")))
         rows.addWidget(make_label(title), row, 0)
         rows.addWidget(make_label(shown, kind="dim"), row, 1, Qt.AlignmentFlag.AlignRight)
     return rows

@@ -31,11 +31,11 @@ def gc_in_this_thread() -> Iterator[None]:
     # Remove this, and `GcScheduler`, when PySide6 leaves that to the object's own thread.
     was_enabled = gc.isenabled()
     gc.disable()
-    collector = GcScheduler()
+    scheduler = GcScheduler()
     try:
         yield
     finally:
-        collector.stop()
+        scheduler.stop()
         if was_enabled:
             gc.enable()
 

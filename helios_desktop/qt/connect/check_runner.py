@@ -75,7 +75,7 @@ class ConnectionTest(QWidget):
 
         self.button = make_button("", self._pressed)
         self.copy = make_button("Copy details", self._copy_details)
-        self.verdict = _VerdictBox()
+        self.verdict = _ResultBox()
         self.advice = make_note()
         self._steps = vbox()
         self._members = vbox()
@@ -133,15 +133,15 @@ class ConnectionTest(QWidget):
 
     def _show(self, summary: CheckSummary) -> None:
         self.summary = summary
-        has_verdict = summary.outcome is not None and not self.is_running
+        has_result = summary.outcome is not None and not self.is_running
         if self.is_running:
             self.button.setText("Cancel test")
-        elif has_verdict:
+        elif has_result:
             self.button.setText("Test again")
         else:
             self.button.setText("Test connection")
         has_problem = summary.outcome is not Outcome.OK or any(row.note for row in summary.steps)
-        self.copy.setVisible(has_verdict and has_problem)
+        self.copy.setVisible(has_result and has_problem)
 
         self.verdict.show_summary(summary)
         self.verdict.setVisible(bool(summary.title))
@@ -233,7 +233,7 @@ class _ResultRow(QWidget):
         show_tip(self, row.name if name != row.name else "")
 
 
-class _VerdictBox(QFrame):
+class _ResultBox(QFrame):
     """Box that shows the overall test result as a title and explanation. Turns red on failure."""
 
     def __init__(self) -> None:

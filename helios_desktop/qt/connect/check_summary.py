@@ -10,14 +10,14 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.text_utils import as_sentence, members_text
-from helios_desktop.core.monitor.cluster_check import POLLED_INSTEAD, ClusterCheck, responding_members
+from helios_desktop.core.monitor.cluster_check import POLLING_FALLBACK_CAUSES, ClusterCheck, responding_members
 from helios_desktop.core.monitor.connection_check import check_plan
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.tls import client_certificate
 from helios_desktop.core.sources.registry import accepts_tokens
 from helios_desktop.qt.connect.certificate_files import day_text
-from helios_protocol.sorting import name_order
+from helios_protocol.sorting import natural_sort_key
 from helios_protocol.timestamps import NS, EpochNs
 
 _PHRASES: Final = {
@@ -178,7 +178,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, results: dict[Address, Check
         if failure.cause is Cause.UNSUPPORTED:
             failed_text = "Address is not supported"
         # A blocking failure needs no note, because the overall result explains it.
-        is_tolerated = check.is_ready or failure.cause in POLLED_INSTEAD
+        is_tolerated = check.is_ready or failure.cause in POLLING_FALLBACK_CAUSES
         note = _note(address, failure, with_address=total > 1) if is_tolerated else ""
         if passed_count:
             return SummaryRow(Outcome.NOTE, passed_text or step_name(step), hosts_text, note=note)
@@ -238,7 +238,7 @@ def _ready(check: ClusterCheck) -> CheckSummary:
 def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
     versions = responding_members(state)
     members = state.health.members.values()
-    for member in sorted(members, key=lambda member: (member.role is not Role.LEADER, name_order(member.id))):
+    for member in sorted(members, key=lambda member: (member.role is not Role.LEADER, natural_sort_key(member.id))):
         version = versions.get(member.id, "")
         if version and state.server == "member":
             version = f"etcd {version}"

@@ -31,7 +31,7 @@ from helios_desktop.core.sources.net.tls import TrustError
 Field = Literal["address", "files", "server_name", "metrics_port", "plain_text", "token"]
 
 
-class TargetError(ValueError):
+class FieldError(ValueError):
     """Raised when a connection setting or credential is invalid.
 
     Args:
@@ -50,37 +50,37 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
     Reads the CA file. An unnamed cluster is named after its gateways.
 
     Raises:
-        TargetError: An address, the TLS server name, a TLS file or the token is invalid, or the credentials would be
+        FieldError: An address, the TLS server name, a TLS file or the token is invalid, or the credentials would be
             sent unencrypted without permission.
     """
     try:
         tls_server_name = parse_server_name(saved_cluster.tls_server_name)
     except AddressError:
         message = "Invalid TLS server name: enter the host name in the server's certificate."
-        raise TargetError("server_name", message) from None
+        raise FieldError("server_name", message) from None
     tls = replace(saved_cluster.tls, server_name=tls_server_name)
 
     try:
         addresses = with_tls(parse_addresses("\n".join(saved_cluster.addresses)), tls)
     except AddressError as error:
-        raise TargetError("address", str(error)) from None
+        raise FieldError("address", str(error)) from None
     if saved_cluster.metrics_port > MAX_PORT:
-        raise TargetError("metrics_port", f"Invalid port: leave it blank, or enter a number up to {MAX_PORT}.")
+        raise FieldError("metrics_port", f"Invalid port: leave it blank, or enter a number up to {MAX_PORT}.")
 
     plain_hosts = unencrypted_hosts(addresses)
     if plain_hosts and not (credentials.is_anonymous or saved_cluster.allows_plain_text):
-        raise TargetError("plain_text", plain_text_warning(plain_hosts[0]))
+        raise FieldError("plain_text", plain_text_warning(plain_hosts[0]))
 
     token = credentials.token
     if not (token.isascii() and token.isprintable() and " " not in token):
-        raise TargetError(
+        raise FieldError(
             "token", "Invalid token: it contains a character that is not allowed. Copy it again as a single line."
         )
 
     try:
         check_tls_files(addresses, tls)
     except TrustError as error:
-        raise TargetError("files", str(error)) from None
+        raise FieldError("files", str(error)) from None
 
     return ClusterConfig(
         saved_cluster.name or short_name(addresses),

@@ -22,9 +22,9 @@ from helios_desktop.qt.app_interface import AppInterface
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.approval import YES, send_secret_box
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
-from helios_desktop.qt.connect.config_builder import TargetError, cluster_in_use, make_config, unsaved_cluster
+from helios_desktop.qt.connect.config_builder import FieldError, cluster_in_use, make_config, unsaved_cluster
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog, ConnectResult
-from helios_desktop.qt.connect.question_dialog import Questions
+from helios_desktop.qt.connect.password_dialog import PasswordPrompter
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.widgets.dialogs import show_dialog
@@ -74,7 +74,7 @@ class ConnectController:
         self._store = CredentialStore(host.saved_clusters, host.secrets)
         self._is_busy = False
         self._queued_command: Command | None = None
-        self.questions = Questions(window)
+        self.questions = PasswordPrompter(window)
 
     def create_actions(self) -> Iterator[Action]:
         """Yield the actions for starting the demo, connecting to a cluster and managing the current connection."""
@@ -159,15 +159,15 @@ class ConnectController:
         """
         self._start(partial(self._open_each, saved_clusters))
 
-    def sign_in_now(self, config: ClusterConfig) -> None:
+    def log_in_now(self, config: ClusterConfig) -> None:
         """Prompt for credentials for `config` in the Connect dialog, then connect. Does not block.
 
-        Intended for clusters specified on the command line. Unlike `sign_in_again`, this cancels any open Connect
+        Intended for clusters specified on the command line. Unlike `log_in_again`, this cancels any open Connect
         dialog and is queued if the controller is busy.
         """
         for dialog in self._window.findChildren(ConnectDialog):
             dialog.reject()
-        self._start(partial(self._sign_in, config), can_wait=True)
+        self._start(partial(self._log_in, config), can_wait=True)
 
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
         """Connect to a cluster's unapproved hosts and `new_addresses`. Ask first if a secret would leave its scope.
@@ -176,10 +176,10 @@ class ConnectController:
         """
         self._start(partial(self._approve, cluster, new_addresses), can_wait=True)
 
-    def sign_in_again(self) -> None:
+    def log_in_again(self) -> None:
         """Prompt for new credentials for the current cluster, then connect. Does not block."""
         if (monitor := self._navigator.live) is not None:
-            self._start(partial(self._sign_in, monitor.config))
+            self._start(partial(self._log_in, monitor.config))
 
     def save_as_new(self) -> None:
         """Prompt for a name and open the current cluster's addresses as a new cluster with an empty history."""
@@ -248,7 +248,7 @@ class ConnectController:
     async def _run(self, command: Command) -> None:
         try:
             await command()
-        except (AddressError, DemoError, SavedClusterError, TargetError) as error:
+        except (AddressError, DemoError, SavedClusterError, FieldError) as error:
             self._show_error(str(error))
         finally:
             self._is_busy = False
@@ -270,7 +270,7 @@ class ConnectController:
 
         try:
             config = make_config(saved_cluster, credentials)
-        except TargetError as error:
+        except FieldError as error:
             await self._ask_and_connect(saved_cluster, str(error))
         else:
             await self._host.connect(config)
@@ -289,7 +289,7 @@ class ConnectController:
             return
         await self._host.reconfigure(cluster, config)
 
-    async def _sign_in(self, config: ClusterConfig) -> None:
+    async def _log_in(self, config: ClusterConfig) -> None:
         await self._ask_and_connect(cluster_in_use(self._saved_cluster_of(config), config))
 
     async def _change_gateways(self, cluster: OpenCluster, added: str, dropped: str) -> None:
@@ -349,9 +349,9 @@ class ConnectController:
 
     async def _edit(self, saved_cluster: SavedCluster, cluster: OpenCluster | None) -> None:
         in_keyring = await self._store.load(saved_cluster) or Credentials(saved_cluster.username)
-        login = self._stored_login(saved_cluster, cluster, in_keyring)
+        login = self._stored_credentials(saved_cluster, cluster, in_keyring)
         connection = saved_cluster if cluster is None else cluster_in_use(saved_cluster, cluster.shown_config)
-        answer = await self._run_dialog(connection, stored_login=login, connects=cluster is not None)
+        answer = await self._run_dialog(connection, stored_credentials=login, connects=cluster is not None)
         if answer is None:
             return
 
@@ -367,7 +367,7 @@ class ConnectController:
         elif in_keyring.has_secret:
             await self._store.update_scope(answer.saved_cluster, credentials)
 
-    def _stored_login(
+    def _stored_credentials(
         self, saved_cluster: SavedCluster, cluster: OpenCluster | None, in_keyring: Credentials
     ) -> StoredCredentials:
         if cluster is None or not cluster.shown_config.credentials.has_secret:
@@ -384,7 +384,7 @@ class ConnectController:
         known: SavedCluster | None,
         reason: str = "",
         *,
-        stored_login: StoredCredentials | None = None,
+        stored_credentials: StoredCredentials | None = None,
         connects: bool = True,
     ) -> ConnectResult | None:
         """Show the Connect dialog and return its result, or None if it was cancelled."""
@@ -397,7 +397,7 @@ class ConnectController:
             self._tasks,
             known=known,
             reason=reason,
-            stored_login=stored_login,
+            stored_credentials=stored_credentials,
             connects=connects,
             run_check=ClusterCheck.run,
         )

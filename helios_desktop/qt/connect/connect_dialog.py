@@ -17,7 +17,7 @@ from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.connect.approval import NO, YES, one_off_options, save_options_box, send_secret_box
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
-from helios_desktop.qt.connect.config_builder import TargetError, make_config, valid_addresses
+from helios_desktop.qt.connect.config_builder import FieldError, make_config, valid_addresses
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
@@ -56,7 +56,7 @@ class ConnectDialog(ModalDialog):
         tasks: Task group for the connection test.
         known: An optional saved cluster used to prefill the form.
         reason: An optional warning shown above the form, such as why the dialog has reappeared.
-        stored_login: The current credentials of `known`. Passing them puts the dialog in edit mode.
+        stored_credentials: The current credentials of `known`. Passing them puts the dialog in edit mode.
         connects: Whether accepting leads to a connection. False when editing a cluster that is not open.
         run_check: Coroutine function that runs the test. Cancelled when the dialog closes or a field changes.
 
@@ -72,22 +72,22 @@ class ConnectDialog(ModalDialog):
         *,
         known: SavedCluster | None = None,
         reason: str = "",
-        stored_login: StoredCredentials | None = None,
+        stored_credentials: StoredCredentials | None = None,
         connects: bool = True,
         run_check: RunCheck = ClusterCheck.run,
     ) -> None:
-        super().__init__("Edit connection" if stored_login else "Connect to a cluster", parent, height=_HEIGHT)
+        super().__init__("Edit connection" if stored_credentials else "Connect to a cluster", parent, height=_HEIGHT)
         self._saved_clusters = saved_clusters
         self._original = known
-        self._stored_login = stored_login
-        self._is_editing = stored_login is not None
+        self._stored_credentials = stored_credentials
+        self._is_editing = stored_credentials is not None
         self._connects = connects
         self._is_connecting = False
         """Whether to accept the dialog as soon as the running test succeeds."""
         self.answer: ConnectResult | None = None
 
         self.reason = make_note(reason, kind="problem")
-        self.form = ConnectForm(known, stored_login)
+        self.form = ConnectForm(known, stored_credentials)
         self.test = ConnectionTest(tasks, run_check)
         self.accept_button = make_button("", self.accept)
         self._fields = scroll_area(self.form)
@@ -119,7 +119,7 @@ class ConnectDialog(ModalDialog):
         """Test the connection if necessary, and accept the dialog once the test passes.
 
         A second call connects anyway if the running test has found a working server, or if the failed test
-        `is_worth_watching`, as in an outage. Credentials that were just rejected are not resent. Edits that add no
+        `should_monitor`, as in an outage. Credentials that were just rejected are not resent. Edits that add no
         address are accepted without a test.
         """
         check = self.test.check
@@ -158,7 +158,7 @@ class ConnectDialog(ModalDialog):
         check = self.test.check
         if check is None or check.is_ready:
             return False
-        return bool(check.working) if self.test.is_running else check.is_worth_watching
+        return bool(check.working) if self.test.is_running else check.should_monitor
 
     @staticmethod
     def _was_refused(check: ClusterCheck) -> bool:
@@ -245,7 +245,7 @@ class ConnectDialog(ModalDialog):
 
         `retry` is called if the user approves.
         """
-        login = self._stored_login
+        login = self._stored_credentials
         if login is None or not config.unapproved:
             return False
 
@@ -264,12 +264,12 @@ class ConnectDialog(ModalDialog):
     def _config(self, saved_cluster: SavedCluster) -> ClusterConfig | None:
         """Build the config from the form. On invalid input, show the error and return None."""
         credentials = self.form.credentials()
-        if self._stored_login is not None and not credentials.has_secret:
-            credentials = self._stored_login.credentials_for(saved_cluster)
+        if self._stored_credentials is not None and not credentials.has_secret:
+            credentials = self._stored_credentials.credentials_for(saved_cluster)
 
         try:
             return make_config(saved_cluster, credentials)
-        except TargetError as error:
+        except FieldError as error:
             self.form.show_error(error.field, str(error))
             return None
 

@@ -14,7 +14,14 @@ from PySide6.QtGui import QRegularExpressionValidator
 from PySide6.QtWidgets import QCheckBox, QLineEdit, QWidget
 
 from helios_desktop.core.config.cluster_config import with_tls
-from helios_desktop.core.config.connection_types import CHOICES, FILES, GATEWAY, ConnectionType, choice_of, guess_choice
+from helios_desktop.core.config.connection_types import (
+    CONNECTION_TYPES,
+    FILES,
+    GATEWAY,
+    ConnectionType,
+    connection_type_of,
+    guess_connection_type,
+)
 from helios_desktop.core.config.saved_clusters import SavedCluster, absolute_path
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
@@ -26,7 +33,7 @@ from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, 
 from helios_desktop.qt.connect.stored_credentials import StoredCredentials
 from helios_desktop.qt.widgets.accessibility import announce
 from helios_desktop.qt.widgets.buttons import PADDING, ToolButton, make_button
-from helios_desktop.qt.widgets.dialogs import file_to_open
+from helios_desktop.qt.widgets.dialogs import make_file_chooser
 from helios_desktop.qt.widgets.fields import ColourButton, SegmentedControl
 from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.widgets.layouts import hbox, vbox
@@ -41,7 +48,7 @@ class ConnectForm(QWidget):
 
     Args:
         known: An optional saved cluster used to prefill the form.
-        stored_login: The current credentials when editing `known`. In edit mode, the environment label is always
+        stored_credentials: The current credentials when editing `known`. In edit mode, the environment label is always
             visible and secrets may be left blank.
 
     Attributes:
@@ -54,17 +61,17 @@ class ConnectForm(QWidget):
     revealed = Signal(QWidget)
     """Emitted with a row that should be scrolled into view."""
 
-    def __init__(self, known: SavedCluster | None, stored_login: StoredCredentials | None = None) -> None:
+    def __init__(self, known: SavedCluster | None, stored_credentials: StoredCredentials | None = None) -> None:
         super().__init__()
-        self._is_editing = stored_login is not None
-        self._has_stored_secret = stored_login is not None and stored_login.credentials.has_secret
+        self._is_editing = stored_credentials is not None
+        self._has_stored_secret = stored_credentials is not None and stored_credentials.credentials.has_secret
         self.choice = GATEWAY
         self._user_choice = GATEWAY  # selected or saved by the user
         self._last_guess = GATEWAY  # inferred from the address
         self._asks_plain_text = False
         self._order: list[str] = []
 
-        self.choices = ChoiceBar(CHOICES)
+        self.choices = ChoiceBar(CONNECTION_TYPES)
         self.address = AddressField()
         self.metrics_port = QLineEdit()
 
@@ -81,7 +88,7 @@ class ConnectForm(QWidget):
 
         self.name = QLineEdit()
         self.keep = QCheckBox("Remember password")
-        self.keep.setChecked(stored_login is None or stored_login.is_remembered)
+        self.keep.setChecked(stored_credentials is None or stored_credentials.is_remembered)
         self.environment = SegmentedControl({"": "None", "DEV": "DEV", "STAGE": "STAGE", "PROD": "PROD"})
         self.label = QLineEdit()
         self.colour = ColourButton()
@@ -98,7 +105,7 @@ class ConnectForm(QWidget):
     def choose(self, choice: ConnectionType) -> None:
         """Select a connection type and update the fields, as if the user had clicked it."""
         self._user_choice = choice
-        self._last_guess = guess_choice(self.address.text(), choice)
+        self._last_guess = guess_connection_type(self.address.text(), choice)
         if choice is not self.choice:
             self._set_choice(choice)
             self._on_change()
@@ -206,7 +213,7 @@ class ConnectForm(QWidget):
 
     def _on_address_change(self) -> None:
         # Switch only when the guess changes, so that the user can override it and keep typing.
-        guess = guess_choice(self.address.text(), self._user_choice)
+        guess = guess_connection_type(self.address.text(), self._user_choice)
         if guess is not self._last_guess:
             self._last_guess = guess
             self._set_choice(guess)
@@ -300,7 +307,7 @@ class ConnectForm(QWidget):
                 row.show_note(note.text, is_problem=note.is_problem)
 
     def _choose_file(self, field: QLineEdit) -> None:
-        dialog = file_to_open(self.window(), f"Choose the file: {field.accessibleName()}", *_FILE_FILTERS)
+        dialog = make_file_chooser(self.window(), f"Choose the file: {field.accessibleName()}", *_FILE_FILTERS)
         # The three files are usually in one folder.
         paths = [path for path in (field.text(), *map(self._text, FILES)) if path]
         if paths:
@@ -315,10 +322,10 @@ class ConnectForm(QWidget):
         text = "\n".join(cluster.addresses)
         with suppress(AddressError):
             addresses = parse_addresses(text)
-            self.choice = choice_of(addresses)
+            self.choice = connection_type_of(addresses)
             self._user_choice = self.choice
         self.address.setText(text)
-        self._last_guess = guess_choice(text, self._user_choice)
+        self._last_guess = guess_connection_type(text, self._user_choice)
 
         self.username.setText(cluster.username)
         self.name.setText(cluster.name)

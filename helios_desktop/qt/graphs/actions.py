@@ -53,9 +53,7 @@ class GraphActions:
 
         tip = "The graph under the pointer, or the first one"
         yield graph_action("graphs.copy", "Copy a graph as &data", self._copy_data, tip=tip)
-        yield graph_action(
-            "graphs.picture", "Copy a graph as &picture", self._copy_picture, keys="Ctrl+Shift+C", tip=tip
-        )
+        yield graph_action("graphs.picture", "Copy a graph as &picture", self._copy_image, keys="Ctrl+Shift+C", tip=tip)
         yield graph_action("graphs.range", "Time range from … to …", self.ask_range)
 
     def palette_entries(self) -> Iterator[PaletteEntry]:
@@ -114,8 +112,8 @@ class GraphActions:
         menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Save as CSV…", partial(self._save_table, graph))
-        menu.addAction("Copy as picture", partial(self.copy_picture, graph))
-        menu.addAction("Save as picture…", partial(self._save_picture, graph))
+        menu.addAction("Copy as picture", partial(self.copy_image, graph))
+        menu.addAction("Save as picture…", partial(self._save_image, graph))
         return menu
 
     def _move(self, key: str, step: int) -> None:
@@ -142,9 +140,9 @@ class GraphActions:
 
         self._with_table(graph, ",", save)
 
-    def _save_picture(self, graph: GraphRow) -> None:
+    def _save_image(self, graph: GraphRow) -> None:
         buffer = QBuffer()
-        QPixmap.fromImage(self._picture(graph)).save(buffer, "PNG")
+        QPixmap.fromImage(self._render_image(graph)).save(buffer, "PNG")
         self._ask_path("png", partial(bytes, buffer.data().data()))
 
     def _ask_path(self, suffix: str, content: Callable[[], bytes]) -> None:
@@ -172,7 +170,7 @@ class GraphActions:
             parent=panel,
             time_range=panel.range,
             view=(start_ns / NS, end_ns / NS),
-            known=panel.known_s,
+            known=panel.data_range_s,
             times=panel.view.times,
         ).open()
 
@@ -189,9 +187,9 @@ class GraphActions:
         if self._current is not None:
             self.copy_data(self._current)
 
-    def _copy_picture(self) -> None:
+    def _copy_image(self) -> None:
         if self._current is not None:
-            self.copy_picture(self._current)
+            self.copy_image(self._current)
 
     def copy_data(self, graph: GraphRow) -> None:
         """Copy the visible samples as tab-separated values, with one row per timestamp and one column per series."""
@@ -223,12 +221,12 @@ class GraphActions:
         senders = graph.senders if any(trace.line.sender for trace in graph.lines) else ()
         use(partial(graph_table, columns, times, separator, senders))
 
-    def copy_picture(self, graph: GraphRow) -> None:
+    def copy_image(self, graph: GraphRow) -> None:
         """Copy an image of the graph, captioned with the cluster name and time range."""
-        copy_to_clipboard(self._picture(graph))
+        copy_to_clipboard(self._render_image(graph))
 
-    def _picture(self, graph: GraphRow) -> QImage:
-        from helios_desktop.qt.graphs.image_export import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import
+    def _render_image(self, graph: GraphRow) -> QImage:
+        from helios_desktop.qt.graphs.image_export import render_graph_image  # noqa: PLC0415 - pyqtgraph is slow to import
 
         panel = self._panel
         view = panel.view
@@ -243,4 +241,6 @@ class GraphActions:
         caption = f"{name}   {time_range} {zone_label(times, end_ns)}"
 
         number = panel.graphs.index(graph)
-        return graph_picture(panel.drawn[number], panel.labels.title_of(graph), panel.labels.tables[number], caption)
+        return render_graph_image(
+            panel.drawn[number], panel.labels.title_of(graph), panel.labels.tables[number], caption
+        )

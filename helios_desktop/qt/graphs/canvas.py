@@ -9,18 +9,18 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.history.metric_history import choose_metrics
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.axes import TimeScale, axis_title
 from helios_desktop.core.graphs.bands import bands
 from helios_desktop.core.graphs.definitions import LATENCY, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import GraphPeriod, series_keys
 from helios_desktop.core.graphs.query import start_of
-from helios_desktop.core.graphs.time_axis import TimeScale, axis_title
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import clock_style, count_days, day_text, point_text
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.times import RangeNs, RangeS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, rise_bars, unusual_spans
+from helios_desktop.core.timeline.fault_bars import FaultBar, fault_bars, latency_spike_bars, unusual_spans
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.graphs.graph_layout import (
     AXIS_PX,
@@ -35,15 +35,15 @@ from helios_desktop.qt.graphs.graph_layout import (
     Marker,
     ticks_px,
 )
-from helios_desktop.qt.graphs.lanes import SUMMARY_LANES, Lanes, blind_since_ns
+from helios_desktop.qt.graphs.lanes import SUMMARY_LANES, Lanes, no_data_since_ns
 from helios_desktop.qt.graphs.legend_table import table_px
 from helios_desktop.qt.graphs.plot_labels import PlotLabels
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from helios_desktop.qt.graphs.selection import GraphSelection, RpcDelegate
-from helios_desktop.qt.graphs.time_labels import TimeLabel, time_flags
+from helios_desktop.qt.graphs.time_labels import TimeLabel, time_labels
 from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.graphs.visible_graphs import VisibleGraphs
-from helios_desktop.qt.navigation_state import NavigationState, bounded
+from helios_desktop.qt.navigation_state import NavigationState, clamp_range
 from helios_desktop.qt.style.dimensions import Dimensions, dimensions_for, scaled
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.painting import draw_text, measure_text
@@ -106,7 +106,7 @@ class GraphCanvas(QWidget):
         self.notes: Sequence[Note] = ()
         self._periods: Sequence[Row] = ()
         self._faults: Sequence[FaultBar] = ()
-        self._rises: Sequence[FaultBar] = ()
+        self._spikes: Sequence[FaultBar] = ()
         self._unusual: Sequence[RangeS] = ()
 
         # State of the last draw
@@ -130,7 +130,7 @@ class GraphCanvas(QWidget):
 
         # Layout
         self.gutter = 0
-        self.lanes_room_px = 0
+        self.max_lanes_px = 0
         """Height available for lanes. The parent sets this before reading `lanes_px`."""
         self.lanes_gap_px = 0
         """The space between the lanes and the first graph's title, also set by the parent."""
@@ -143,7 +143,7 @@ class GraphCanvas(QWidget):
         # Cursor and selected time
         self.pointed_ns: int | None = None
         self._is_hovered = False
-        self._held_ns: int | None = None  # frozen end of the axis while a time is selected
+        self._frozen_end_ns: int | None = None  # frozen end of the axis while a time is selected
 
         self.shown.changed.connect(self.heights_changed)
         self.shown.changed.connect(self.redraw)
@@ -178,7 +178,7 @@ class GraphCanvas(QWidget):
 
         range_s = max(first_ns, since_ns - excess_ns) / NS, (until_ns - excess_ns) / NS
         limits_s = first_ns / NS, self.view.end_ns / NS + 1
-        self.view.navigator.zoom_to_incident(bounded(range_s, limits_s))
+        self.view.navigator.zoom_to_incident(clamp_range(range_s, limits_s))
 
     # Layout
 
@@ -231,15 +231,15 @@ class GraphCanvas(QWidget):
             measure_text(view.names.of(lane.name), dimensions.body) + NAME_GAP_PX for lane in self.lanes.shown
         )
         title_px = measure_text(axis_title(self.scale, view.times, view.present_ns), dimensions.axis) + NAME_GAP_PX
-        words_px = round(max([title_px, *name_widths]))
+        labels_px = round(max([title_px, *name_widths]))
 
         axis_widths = (ticks_px(graph, dimensions) for graph in self.graphs)
-        return max([min(words_px, dimensions.gutter), *axis_widths])
+        return max([min(labels_px, dimensions.gutter), *axis_widths])
 
     @property
     def _plot_px(self) -> int:
-        room = self.width() - self.gutter
-        return max(1, min(room, _MIN_PLOT_PX), room - self._names_px)
+        available_px = self.width() - self.gutter
+        return max(1, min(available_px, _MIN_PLOT_PX), available_px - self._names_px)
 
     def _legends_px(self) -> int:
         """Return the width of the legends. It grows for long names, up to a limit."""
@@ -277,7 +277,7 @@ class GraphCanvas(QWidget):
         return self.scale.since_ns, self.scale.until_ns + 1
 
     @property
-    def known_s(self) -> RangeS:
+    def data_range_s(self) -> RangeS:
         """Time range of the available data, in epoch seconds."""
         return self._first_s(), self.view.end_ns / NS
 
@@ -333,7 +333,7 @@ class GraphCanvas(QWidget):
         self.notes = notes
         self._periods = periods
         self._faults = fault_bars(periods)
-        self._rises = rise_bars(periods)
+        self._spikes = latency_spike_bars(periods)
         self._unusual = unusual
         if needs_redraw:
             self.redraw()
@@ -357,11 +357,11 @@ class GraphCanvas(QWidget):
     def _show_selected_time(self) -> None:
         """Freeze the axis while a time is selected, and bring that time into view."""
         at_ns = self.pinned_ns
-        is_drawn = self._held_ns is not None and self.visible_time(at_ns) and not self._is_stale
+        is_drawn = self._frozen_end_ns is not None and self.visible_time(at_ns) and not self._is_stale
         if at_ns is None:
-            self._held_ns = None
+            self._frozen_end_ns = None
         else:
-            self._held_ns = max(at_ns, self._held_ns or self._drawn_ns)
+            self._frozen_end_ns = max(at_ns, self._frozen_end_ns or self._drawn_ns)
 
         if is_drawn:  # only the marker line and the values need updating
             self.show_values_at(self.pointed_ns)
@@ -369,18 +369,18 @@ class GraphCanvas(QWidget):
         else:
             self.redraw()
 
-    def _visible_s(self, width: int, *, is_still: bool) -> RangeS:
+    def _visible_s(self, width: int, *, is_frozen: bool) -> RangeS:
         at_ns = self.pinned_ns
         length_ns = self.range.shown_length_s * NS
-        if at_ns is not None and self._held_ns is not None and 0 < length_ns < self._held_ns - at_ns:
-            self._held_ns = at_ns + length_ns // 2
+        if at_ns is not None and self._frozen_end_ns is not None and 0 < length_ns < self._frozen_end_ns - at_ns:
+            self._frozen_end_ns = at_ns + length_ns // 2
 
-        end_ns = self._held_ns or self.view.end_ns
-        if not is_still:
+        end_ns = self._frozen_end_ns or self.view.end_ns
+        if not is_frozen:
             self.range.fit_to_data(self.view.nav_state.paused_ns or end_ns)
         return self.range.visible(end_ns, width)
 
-    def _holds_still(self) -> bool:
+    def _should_freeze_axis(self) -> bool:
         """Return whether to keep the time axis scale, which is the case while hovering unless the layout changed."""
         view = self.view
         keys = [graph.definition.key for graph in self.graphs]
@@ -463,11 +463,11 @@ class GraphCanvas(QWidget):
         self._drawn_ns = view.end_ns
         self._plotted_ns = view.end_ns
 
-        is_still = self._holds_still()
-        if not is_still:
+        is_frozen = self._should_freeze_axis()
+        if not is_frozen:
             self._names_px = self._legends_px()
         width = self._plot_px
-        start_s, end_s = self._visible_s(width, is_still=is_still)
+        start_s, end_s = self._visible_s(width, is_frozen=is_frozen)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
 
         choose_metrics(source.series, source.state, self.selection.chosen_metrics)
@@ -491,8 +491,8 @@ class GraphCanvas(QWidget):
         self._style = self._style_of(periods)
         self._update_graphs()
 
-        self.gutter = max(self._gutter_px(), self.gutter if is_still else 0)  # clipped labels would be misread
-        if not is_still:
+        self.gutter = max(self._gutter_px(), self.gutter if is_frozen else 0)  # clipped labels would be misread
+        if not is_frozen:
             self._names_px = self._legends_px()
         if self._plot_px != width:  # new names or labels changed the available width
             self.redraw()
@@ -536,7 +536,7 @@ class GraphCanvas(QWidget):
             focus_s=self.range.selected,
             pointed_ns=self._legend_ns,
             node=follower,
-            blind_ns=blind_since_ns(view.latest),
+            no_data_ns=no_data_since_ns(view.latest),
             placeholder=graph_placeholder,
             unusual=self._unusual,
             card_state=self._card_state,
@@ -560,7 +560,7 @@ class GraphCanvas(QWidget):
             bands=bands(periods, scale.since_ns, scale.until_ns),
             markers=markers,
             faults=_visible_bars(self._faults, scale),
-            rises=_visible_bars(self._rises, scale),
+            spikes=_visible_bars(self._spikes, scale),
         )
 
     def _lay_out(self) -> None:
@@ -648,9 +648,9 @@ class GraphCanvas(QWidget):
 
     def has_node_lanes(self) -> bool:
         """Return whether to show one lane per node. Without a user preference, this depends on the available height."""
-        max_lanes = min((self.lanes_room_px - self.lanes_gap_px) // self._dimensions.lane, _MAX_NODE_LANES)
-        has_room = len(self._nodes) <= max(max_lanes, SUMMARY_LANES)
-        return bool(self._settings.value(_NODE_LANES, has_room, bool))
+        max_lanes = min((self.max_lanes_px - self.lanes_gap_px) // self._dimensions.lane, _MAX_NODE_LANES)
+        has_space = len(self._nodes) <= max(max_lanes, SUMMARY_LANES)
+        return bool(self._settings.value(_NODE_LANES, has_space, bool))
 
     def toggle_node_lanes(self) -> None:
         """Toggle between per-node lanes and the *Leader* and *Faults* summary lanes, and persist the choice."""
@@ -668,7 +668,7 @@ class GraphCanvas(QWidget):
         if self.stack is None:
             return
         self.stack.box.show_times((self.pointed_ns, self.pinned_ns), self.view.theme)
-        self.flags = time_flags(
+        self.flags = time_labels(
             self.view,
             self.scale,
             self.axis_area,

@@ -7,14 +7,14 @@ import pyqtgraph as pg
 from PySide6.QtCore import QRectF, Qt
 from PySide6.QtGui import QFontMetrics, QPainter
 
-from helios_desktop.core.graphs.time_axis import time_ticks
+from helios_desktop.core.graphs.axes import time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.compat.pyqtgraph import invalidate_axis
 from helios_desktop.qt.graphs.graph_layout import GraphStyle
 from helios_desktop.qt.style.theme import ui_font
 from helios_protocol.timestamps import NS, EpochNs
 
-_ROOM_DIGITS: Final = 18
+_TICK_SPACING_DIGITS: Final = 18
 """Preferred tick spacing in digit widths. Reduced if fewer than `_WANTED_TICKS` would fit."""
 _WANTED_TICKS: Final = 6
 _MIN_DIGITS: Final = 7
@@ -30,7 +30,7 @@ class DateAxis(pg.AxisItem):
         super().__init__("bottom", pen=pg.mkPen(None), maxTickLength=0)
         self._times = TimeStyle.UTC
         self._now_s = 0.0
-        self._room_px = 1.0
+        self._tick_spacing_px = 1.0
         self._labels: dict[float, str] = {}
         self._covered: Sequence[QRectF] = ()
 
@@ -52,7 +52,9 @@ class DateAxis(pg.AxisItem):
         font = ui_font(style.dimensions.axis)
         metrics = QFontMetrics(font)
         digit_px = metrics.horizontalAdvance("0")
-        self._room_px = min(_ROOM_DIGITS * digit_px, max(area.width() / _WANTED_TICKS, _MIN_DIGITS * digit_px))
+        self._tick_spacing_px = min(
+            _TICK_SPACING_DIGITS * digit_px, max(area.width() / _WANTED_TICKS, _MIN_DIGITS * digit_px)
+        )
 
         offset = max(0, round(area.height() - metrics.height()) // 2)
         self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -72,9 +74,11 @@ class DateAxis(pg.AxisItem):
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
         """Return one level of ticks, in seconds since the epoch."""
-        room_s = (last_s - first_s) * self._room_px / max(size, self._room_px)
-        self._labels = time_ticks(start_s=first_s, end_s=last_s, room_s=room_s, zone=self._times, now_s=self._now_s)
-        return [(room_s, list(self._labels))]
+        spacing_s = (last_s - first_s) * self._tick_spacing_px / max(size, self._tick_spacing_px)
+        self._labels = time_ticks(
+            start_s=first_s, end_s=last_s, spacing_s=spacing_s, zone=self._times, now_s=self._now_s
+        )
+        return [(spacing_s, list(self._labels))]
 
     def tickStrings(self, values: Sequence[float], _scale: float, _spacing: float) -> list[str]:
         """Return the labels computed by the last `tickValues` call."""

@@ -59,7 +59,7 @@ class GraphStyle(NamedTuple):
         bands: Shaded regions for outages and data gaps.
         markers: Vertical lines across all plots.
         faults: The visible faults and outages.
-        rises: Latency spikes, which are shaded like non-critical faults.
+        spikes: Latency spikes, which are shaded like non-critical faults.
     """
 
     theme: Theme
@@ -70,7 +70,7 @@ class GraphStyle(NamedTuple):
     bands: Sequence[Band]
     markers: Sequence[Marker]
     faults: Sequence[FaultBar] = ()
-    rises: Sequence[FaultBar] = ()
+    spikes: Sequence[FaultBar] = ()
 
     def colour_of(self, node: str) -> QColor:
         """Return a node's colour, matching its card, or the accent colour if the node is unknown."""

@@ -21,7 +21,7 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.cluster.history.metric_history import history_limit
 from helios_desktop.core.cluster.history.series import SeriesKey
-from helios_desktop.core.cluster.ingest.staleness import present_metrics
+from helios_desktop.core.cluster.ingest.staleness import current_metrics
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.node_values import TURNED_OFF
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY, METRIC
@@ -79,11 +79,11 @@ def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedG
 
     rows = []
     if metrics:
-        rows += [_heading("Custom metrics", *_limit_texts(panel), _past_text(panel)), *metrics]
+        rows += [_heading("Custom metrics", *_limit_texts(panel), _time_caption(panel)), *metrics]
     elif off_since_ns(panel.view.latest, Topic.CUSTOM_METRICS) is not None:
         rows.append(_heading(_METRICS_OFF))
     if others:
-        rows += [_heading("More graphs", _past_text(panel)), *others]
+        rows += [_heading("More graphs", _time_caption(panel)), *others]
     if words and not rows:
         rows.append(_heading("No metric matches"))
     return rows
@@ -95,7 +95,7 @@ def _heading(*texts: str) -> ListedGraph:
 
 def _limit_texts(panel: GraphsPanel) -> Iterator[str]:
     state = panel.view.latest
-    tables = [present_metrics(state, observer) for observer in state.observers.values()]
+    tables = [current_metrics(state, observer) for observer in state.observers.values()]
     if any(len(table) >= MAX_METRICS for table in tables):
         yield f"Limited to {count_text(MAX_METRICS)} per node"
 
@@ -109,7 +109,7 @@ def _has_data(panel: GraphsPanel, key: str, keys: set[SeriesKey]) -> bool:
     return any(line.key in keys for line in lines)
 
 
-def _past_text(panel: GraphsPanel) -> str:
+def _time_caption(panel: GraphsPanel) -> str:
     """Return the "Values at …" caption for historical values, or "" if the latest values are shown."""
     until_ns = panel.data.scale.until_ns
     now_ns = panel.data.now_ns
@@ -167,7 +167,7 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
     """Build a menu from `listed_graphs`, for windows too small for the list. The menu is deleted on close."""
     menu = QMenu(parent)
     menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-    if when := _past_text(panel):
+    if when := _time_caption(panel):
         menu.addAction(when).setEnabled(False)
     for limit in _limit_texts(panel):
         menu.addAction(limit).setEnabled(False)

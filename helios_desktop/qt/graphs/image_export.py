@@ -10,7 +10,7 @@ from helios_desktop.qt.graphs.title import GraphTitle
 from helios_desktop.qt.widgets.painting import draw_text
 
 
-def graph_picture(original: GraphLayout, title: GraphTitle, table: QWidget, caption: str) -> QImage:
+def render_graph_image(original: GraphLayout, title: GraphTitle, table: QWidget, caption: str) -> QImage:
     """Render a graph with its legend, time axis and caption at screen resolution.
 
     Args:
@@ -29,12 +29,12 @@ def graph_picture(original: GraphLayout, title: GraphTitle, table: QWidget, capt
     stack.draw([GraphLayout(original.graph, area, style)], data.scale, style, data.now_ns)
 
     ratio = table.devicePixelRatioF()
-    picture_size = size + QSize(style.dimensions.names, AXIS_PX)
-    picture = QImage(picture_size * ratio, QImage.Format.Format_RGB32)
-    picture.setDevicePixelRatio(ratio)
-    picture.fill(style.theme.background)
+    image_size = size + QSize(style.dimensions.names, AXIS_PX)
+    image = QImage(image_size * ratio, QImage.Format.Format_RGB32)
+    image.setDevicePixelRatio(ratio)
+    image.fill(style.theme.background)
 
-    with QPainter(picture) as painter:
+    with QPainter(image) as painter:
         stack.scene().render(painter, QRect(QPoint(), size), QRect(QPoint(), size))
         title.render(
             painter, QPoint(), QRegion(0, 0, title.menu_button.x(), title.height()), QWidget.RenderFlag.DrawChildren
@@ -53,4 +53,4 @@ def graph_picture(original: GraphLayout, title: GraphTitle, table: QWidget, capt
 
     stack.hide()
     stack.deleteLater()
-    return picture
+    return image

@@ -16,7 +16,7 @@ from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 _STROKE_PX: Final = 14
-_STROKE_ROOM_PX: Final = _STROKE_PX + 4
+_SWATCH_PX: Final = _STROKE_PX + 4
 _COLUMNS: Final = ("at 00:00", "000000", "000000")
 """Sample strings that determine the minimum widths of the value columns."""
 _NAME, _VALUE, _USUAL, _PEAK = range(4)
@@ -42,7 +42,7 @@ def table_px(name_px: float, graphs: Sequence[GraphRow], font_px: int) -> int:
     min_value_px = measure_text(_COLUMNS[-1], font_px)
     texts_px = math.ceil(name_px + 2 * max(value_px, min_value_px))
     title_px = math.ceil(measure_text("at 00:00:00", font_px - 1))
-    return _STROKE_ROOM_PX + texts_px + title_px + 4 * _PADDING_PX + _SCROLL_BAR_PX
+    return _SWATCH_PX + texts_px + title_px + 4 * _PADDING_PX + _SCROLL_BAR_PX
 
 
 class LegendTable(QTableWidget):
@@ -80,28 +80,28 @@ class LegendTable(QTableWidget):
         self.horizontalHeader().setSectionsClickable(False)
         self.cellClicked.connect(self._activate)
 
-    def show_rows(self, placed: GraphLayout, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
+    def show_rows(self, layout: GraphLayout, place: QRect, when: str, leader: str | None, *, has_titles: bool) -> None:
         """Populate, position and show the table.
 
         Args:
-            placed: The graph, which must have at least one line.
+            layout: The graph, which must have at least one line.
             place: The available area, in parent coordinates.
             when: The title of the first value column, such as "now". May span several lines.
             leader: The leader at that time, if known.
             has_titles: Whether to show the header. It is always shown if the rows overflow or the lines have a sender.
         """
-        rows = placed.graph.legend_rows(leader)
-        self._graph = placed.graph
+        rows = layout.graph.legend_rows(leader)
+        self._graph = layout.graph
         self._rows = rows
-        self.setAccessibleName(f"Values of {placed.graph.definition.title}")
+        self.setAccessibleName(f"Values of {layout.graph.definition.title}")
 
-        px = placed.style.dimensions.axis + 1
+        px = layout.style.dimensions.axis + 1
         row_px = ui_font(px).pixelSize() + 5
         title_lines = when.splitlines()
         max_rows = place.height() // row_px - len(title_lines)
 
         count = f"{max_rows} of {len(rows)}" if len(rows) > max_rows else ""
-        sender = f"from {placed.style.names.of(placed.graph.sender)}" if placed.graph.sender else ""
+        sender = f"from {layout.style.names.of(layout.graph.sender)}" if layout.graph.sender else ""
         self.setHorizontalHeaderLabels([", ".join(filter(None, (sender, count))), when, "usually", "peak"])
         header = self.horizontalHeader()
         sheet = header_sheet(px - 1)
@@ -121,7 +121,7 @@ class LegendTable(QTableWidget):
         self.setGeometry(place.left(), top, place.width(), height)
         self.show()
 
-        texts = [_texts(placed, row) for row in rows]
+        texts = [_texts(layout, row) for row in rows]
         for column, min_px in enumerate(_values_px(px), _VALUE):
             text_px = max(measure_text(line[column - _VALUE], px, _BOLD) for line in texts)
             if column == _VALUE:
@@ -130,7 +130,7 @@ class LegendTable(QTableWidget):
 
         peak_row = max(range(len(rows)), key=lambda number: rows[number].peak or 0)
         for number, row in enumerate(rows):
-            self._show_row(placed, number, row, px, is_highest=number == peak_row and len(rows) > 1)
+            self._show_row(layout, number, row, px, is_highest=number == peak_row and len(rows) > 1)
 
         # Among several leaders, the current one comes first and matters more than an earlier peak.
         main_row = 0 if rows[0].line.sender else peak_row
@@ -139,14 +139,14 @@ class LegendTable(QTableWidget):
             self.updateGeometries()  # update the scroll range for the new rows
             self.scrollTo(self.model().index(main_row, _NAME))
 
-    def _show_row(self, placed: GraphLayout, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
-        graph = placed.graph
-        theme = placed.style.theme
+    def _show_row(self, layout: GraphLayout, number: int, row: LegendRow, px: int, *, is_highest: bool) -> None:
+        graph = layout.graph
+        theme = layout.style.theme
         is_hidden = graph.isolated is not None and not row.line.is_named(graph.isolated)
-        self._show_name(placed, number, row, px, is_hidden=is_hidden)
+        self._show_name(layout, number, row, px, is_hidden=is_hidden)
 
         values = (row.value, row.usual, row.peak)
-        for column, text, value in zip((_VALUE, _USUAL, _PEAK), _texts(placed, row), values, strict=True):
+        for column, text, value in zip((_VALUE, _USUAL, _PEAK), _texts(layout, row), values, strict=True):
             is_link = _is_link(row, column)
             item = self._prepare_cell(number, column, is_enabled=is_link or self._can_isolate(row))
             item.setText(text)
@@ -163,25 +163,25 @@ class LegendTable(QTableWidget):
             font.setUnderline(is_link and column == _VALUE and graph.data.pointed_ns is not None)
             item.setFont(font)
 
-    def _show_name(self, placed: GraphLayout, number: int, row: LegendRow, px: int, *, is_hidden: bool) -> None:
-        style = placed.style
+    def _show_name(self, layout: GraphLayout, number: int, row: LegendRow, px: int, *, is_hidden: bool) -> None:
+        style = layout.style
         line = row.line
         statistic = line.name.removeprefix(line.member)
 
-        room = self.width() - sum(map(self.columnWidth, (_VALUE, _USUAL, _PEAK))) - _PADDING_PX - _STROKE_ROOM_PX
+        available_px = self.width() - sum(map(self.columnWidth, (_VALUE, _USUAL, _PEAK))) - _PADDING_PX - _SWATCH_PX
         if self.verticalScrollBar().isVisible():
-            room -= _SCROLL_BAR_PX
-        name = fit_name(style.names, line.member, px, room - measure_text(statistic, px), QFont.Weight.Normal)
+            available_px -= _SCROLL_BAR_PX
+        name = fit_name(style.names, line.member, px, available_px - measure_text(statistic, px), QFont.Weight.Normal)
 
         item = self._prepare_cell(number, _NAME, is_enabled=self._can_isolate(row))
         item.setText(name + statistic)
         item.setData(Qt.ItemDataRole.AccessibleTextRole, line.name)
         item.setToolTip(plain_tip(f"{line.name}, from {line.sender} to all its peers" if line.sender else line.name))
 
-        colour, stroke = placed.pen_of(line)
+        colour, stroke = layout.pen_of(line)
         item.setFont(ui_font(px, QFont.Weight.Normal))
         item.setForeground(style.theme.text_tertiary if is_hidden else QColor(colour.name()))
-        item.setIcon(_stroke_icon(colour, stroke if placed.graph.draws(line) else Qt.PenStyle.NoPen))
+        item.setIcon(_stroke_icon(colour, stroke if layout.graph.draws(line) else Qt.PenStyle.NoPen))
 
     def _prepare_cell(self, number: int, column: int, *, is_enabled: bool) -> QTableWidgetItem:
         item = self.item(number, column)
@@ -220,8 +220,8 @@ def _is_link(row: LegendRow, column: int) -> bool:
     return column == _PEAK and row.peak is not None
 
 
-def _texts(placed: GraphLayout, row: LegendRow) -> list[str]:
-    definition = placed.graph.definition
+def _texts(layout: GraphLayout, row: LegendRow) -> list[str]:
+    definition = layout.graph.definition
     if row.is_leader:
         value = "leader"
     elif row.value is None:
@@ -236,12 +236,12 @@ def _texts(placed: GraphLayout, row: LegendRow) -> list[str]:
 
 
 def _stroke_icon(colour: QColor, stroke: Qt.PenStyle) -> QIcon:
-    picture = QPixmap(_STROKE_PX, 2)
-    picture.fill(Qt.GlobalColor.transparent)
-    with QPainter(picture) as painter:
+    pixmap = QPixmap(_STROKE_PX, 2)
+    pixmap.fill(Qt.GlobalColor.transparent)
+    with QPainter(pixmap) as painter:
         painter.setPen(QPen(colour, 1, stroke))
         painter.drawLine(0, 1, _STROKE_PX, 1)
 
-    icon = QIcon(picture)
-    icon.addPixmap(picture, QIcon.Mode.Disabled)  # Qt would grey out the stroke of a row that cannot be clicked
+    icon = QIcon(pixmap)
+    icon.addPixmap(pixmap, QIcon.Mode.Disabled)  # Qt would grey out the stroke of a row that cannot be clicked
     return icon

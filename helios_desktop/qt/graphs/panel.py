@@ -95,7 +95,7 @@ class GraphsPanel(GraphCanvas):
 
     def graph_at(self, at: QPointF) -> GraphRow | None:
         """Return the graph at the y position of `at` (in panel coordinates), or None if there is none."""
-        return next((placed.graph for placed in self.drawn if placed.area.top() <= at.y() < placed.area.bottom()), None)
+        return next((layout.graph for layout in self.drawn if layout.area.top() <= at.y() < layout.area.bottom()), None)
 
     def _hover(self, box: Any, at: QPointF) -> None:
         self._is_hovered = True
@@ -156,9 +156,9 @@ class GraphsPanel(GraphCanvas):
             return f"{graph.definition.title}\n{graph.definition.explanation}".strip()
 
         style = self._style
-        all_bars = (*style.faults, *style.rises)
+        all_bars = (*style.faults, *style.spikes)
         bars = (bar for bar in all_bars if self._is_near(at_ns, bar.since_ns, bar.until_ns or self.data.now_ns))
-        lines = _sentences((bar.row for bar in bars), at_ns)
+        lines = _tooltip_lines((bar.row for bar in bars), at_ns)
         lines += (marker.text for marker in style.markers if self._is_near(at_ns, marker.at_ns, marker.at_ns))
         band = next((band for band in style.bands if self._is_near(at_ns, band.since_ns, band.until_ns)), None)
         if band is not None:
@@ -171,10 +171,10 @@ class GraphsPanel(GraphCanvas):
     def _lane_tip(self, at_ns: int, lane: Lane) -> str:
         if at_ns < self.scale.since_ns:  # in the gutter
             return lane.name if lane.is_node else ""
-        part = lane.part_at(self.scale.x_of(at_ns))
+        part = lane.segment_at(self.scale.x_of(at_ns))
         if part is None:
             return ""
-        return "\n".join(_sentences(part.rows, at_ns)) or role_tip(lane, part, self.view.times)
+        return "\n".join(_tooltip_lines(part.rows, at_ns)) or role_tip(lane, part, self.view.times)
 
     def _bar_row(self, at_ns: int, lane_number: int) -> Row | None:
         """Return the timeline row for a lane bar: its fault, or the event that started its role."""
@@ -182,7 +182,7 @@ class GraphsPanel(GraphCanvas):
         lane = self._lane_at(lane_number)
         if source is None or lane is None:
             return None
-        part = lane.part_at(self.scale.x_of(at_ns))
+        part = lane.segment_at(self.scale.x_of(at_ns))
         if part is None:
             return None
         if part.rows:
@@ -200,7 +200,7 @@ class GraphsPanel(GraphCanvas):
         return distance_ns <= _REACH_PX * self.scale.span_ns / self.scale.width_px
 
 
-def _sentences(rows: Iterable[Row], at_ns: int) -> list[str]:
+def _tooltip_lines(rows: Iterable[Row], at_ns: int) -> list[str]:
     """Format rows as tooltip lines, starting with the rows that cover `at_ns`."""
     sorted_rows = sorted(rows, key=lambda row: not row.covers(at_ns))
     return [f"{row.text} {row.duration}".strip() for row in sorted_rows[:_MAX_TIP_ROWS]]

@@ -68,10 +68,10 @@ class PlotLabels(QObject):
         self.rpc_menu.show_choices(list(selection.latencies), selection.rpc)
         self.statistic_menu.show_choices(selection.latencies.get(selection.rpc, []), selection.statistic)
 
-        titles = [self.title_of(placed.graph) for placed in drawn]
+        titles = [self.title_of(layout.graph) for layout in drawn]
         height = scaled(TITLE_PX)
-        for title, placed in zip(titles, drawn, strict=True):
-            top = round(placed.area.top()) - GAP_PX // 2 - height
+        for title, layout in zip(titles, drawn, strict=True):
+            top = round(layout.area.top()) - GAP_PX // 2 - height
             title.setGeometry(0, top, self._canvas.width(), height)
         for title in self._titles.values():
             title.setVisible(title in titles)
@@ -94,9 +94,9 @@ class PlotLabels(QObject):
             when: The time of the values as a column heading, such as "now".
             leader: The leader's node ID at that time, or None if there was no known leader.
         """
-        for placed, table in zip(drawn, self.tables, strict=False):
-            graph = placed.graph
-            area = placed.area.toRect()
+        for layout, table in zip(drawn, self.tables, strict=False):
+            graph = layout.graph
+            area = layout.area.toRect()
             self.title_of(graph).show_graph(graph)
             if not graph.lines:
                 table.hide()
@@ -105,4 +105,4 @@ class PlotLabels(QObject):
             left = area.right() + 1 + NAME_GAP_PX
             place = QRect(left, area.top() - GAP_PX // 2, self._canvas.width() - left, area.height() + GAP_PX)
             has_titles = table is self.tables[0] or self.tables[0].isHidden()
-            table.show_rows(placed, place, when, leader, has_titles=has_titles)
+            table.show_rows(layout, place, when, leader, has_titles=has_titles)

@@ -5,9 +5,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.periods import GraphPeriod
-from helios_desktop.core.graphs.query import combined, period_in_memory, read_periods, start_of
-from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.graphs.query import combine_periods, period_in_memory, read_periods, start_of
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.journal_queries import read_journal
@@ -35,8 +35,8 @@ class SampleLoader:
 
     def __init__(self, tasks: Tasks, changed: Callable[[], None]) -> None:
         self._changed = changed
-        self._reading = LatestTask(tasks)
-        self._reading_start = LatestTask(tasks)
+        self._load_task = LatestTask(tasks)
+        self._start_time_task = LatestTask(tasks)
         self._path: Path | None = None
         self._range = (0, 0)
 
@@ -54,12 +54,12 @@ class SampleLoader:
             self.close()
             self._path = path
             if path is not None:
-                self._reading_start.start(self._read_start(path))
+                self._start_time_task.start(self._read_start(path))
 
     def close(self) -> None:
         """Cancel pending reads and discard the loaded data."""
         self._clear()
-        self._reading_start.cancel()
+        self._start_time_task.cancel()
         self._path = None
         self.first_ns = None
 
@@ -90,10 +90,10 @@ class SampleLoader:
         if self.is_loading:
             # Drop periods left over from a previous range, or the unloaded time after them would look like a gap.
             periods = [period for period in periods if period.until_ns > scale.since_ns]
-        return combined(periods, memory)
+        return combine_periods(periods, memory)
 
     def _clear(self) -> None:
-        self._reading.cancel()
+        self._load_task.cancel()
         self._range = (0, 0)
         self.periods = ()
         self.is_loading = False
@@ -108,8 +108,8 @@ class SampleLoader:
         """
         if self._path is None:
             return
-        if self.first_ns is None and not self._reading_start.is_running:
-            self._reading_start.start(self._read_start(self._path))  # retry: a new cluster's journal starts out empty
+        if self.first_ns is None and not self._start_time_task.is_running:
+            self._start_time_task.start(self._read_start(self._path))  # retry: a new cluster's journal starts out empty
 
         until_ns = min(until_ns, end_ns)
         length_ns = until_ns - since_ns
@@ -125,7 +125,7 @@ class SampleLoader:
 
         self._range = since_ns - length_ns // 2, min(until_ns + length_ns // 2, end_ns)
         self.is_loading = True
-        self._reading.start(self._read(self._path, *self._range))
+        self._load_task.start(self._read(self._path, *self._range))
 
     async def _read(self, path: Path, since_ns: int, until_ns: int) -> None:
         self.periods = await read_journal(path, partial(read_periods, since_ns=since_ns, until_ns=until_ns)) or ()

@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QStyledItemDelegate
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.definitions import (
     COMMIT_RATE,
     LAG,
@@ -27,14 +28,13 @@ from helios_desktop.core.graphs.definitions import (
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData, samples_of
 from helios_desktop.core.graphs.periods import GraphPeriod, series_keys
 from helios_desktop.core.graphs.samples import part_of
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_protocol.timestamps import NS
 
 MAX_THRESHOLD: Final = 1e12
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG)
 """Graphs shown by default in addition to the latency graph."""
-_EARLIER_LATENCIES: Final = ("median_latency", "other_rpcs", "rpc:", "latency:")
+_LEGACY_LATENCY_KEYS: Final = ("median_latency", "other_rpcs", "rpc:", "latency:")
 """Legacy key prefixes from versions that stored one key per RPC type and statistic."""
 
 
@@ -151,7 +151,7 @@ class GraphSelection:
     def _customized(self, graph: GraphDefinition) -> GraphDefinition:
         threshold = self._choice.thresholds.get(self._cluster, {}).get(graph.key)
         if threshold is not None:
-            graph = replace(graph, threshold=threshold, is_own_threshold=True)
+            graph = replace(graph, threshold=threshold, has_custom_threshold=True)
         if graph.key in self._choice.is_log:
             graph = replace(graph, is_log=self._choice.is_log[graph.key])
         return graph
@@ -230,7 +230,7 @@ class RpcDelegate(QStyledItemDelegate):
 
 
 def _is_latency(key: str) -> bool:
-    return key == LATENCY or key.startswith(_EARLIER_LATENCIES)
+    return key == LATENCY or key.startswith(_LEGACY_LATENCY_KEYS)
 
 
 def _with_entry(entries: Mapping[str, object], key: str, value: object) -> dict[str, object]:

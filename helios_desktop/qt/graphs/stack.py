@@ -6,7 +6,7 @@ from typing import Any
 from PySide6.QtCore import QRectF, QSize, Qt
 from PySide6.QtWidgets import QGraphicsScene, QWidget
 
-from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.qt.compat.pyqtgraph import GraphicsLayoutWidget, item_layout
 from helios_desktop.qt.graphs.date_axis import DateAxis
 from helios_desktop.qt.graphs.graph_layout import AXIS_PX, TITLE_PX, GraphLayout, GraphStyle
@@ -83,5 +83,5 @@ class GraphStack(GraphicsLayoutWidget):
         self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
         axis_area = QRectF(self.box.x(), self.height() - AXIS_PX, scale.width_px, AXIS_PX)
         self.axis.draw(axis_area, style, now_ns)
-        for plot, placed in zip(self.plots, graphs, strict=False):
-            plot.draw(placed)
+        for plot, layout in zip(self.plots, graphs, strict=False):
+            plot.draw(layout)

@@ -38,7 +38,7 @@ class ThresholdDialog(ModalDialog):
         )
 
         self.remove = make_button("Remove", self._remove)
-        self.remove.setEnabled(graph.is_own_threshold)
+        self.remove.setEnabled(graph.has_custom_threshold)
         self.add_buttons(self.remove, make_button("Cancel", self.reject), make_button("Set", self.accept))
 
     def accept(self) -> None:

@@ -5,7 +5,7 @@ from typing import NamedTuple
 from PySide6.QtCore import QRectF
 from PySide6.QtGui import QColor, QPainter
 
-from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.model.formatting import count_days, point_text
 from helios_desktop.qt.graphs.graph_layout import GAP_PX
 from helios_desktop.qt.view_context import ViewContext
@@ -36,7 +36,7 @@ class TimeLabel(NamedTuple):
         draw_text(painter, left, centre.y(), self.text, self.colour, px)
 
 
-def time_flags(
+def time_labels(
     view: ViewContext, scale: TimeScale, axis: QRectF, px: int, pointed_ns: EpochNs | None, *, is_following: bool
 ) -> list[TimeLabel]:
     """Return the axis labels for the current, selected and hovered times.
@@ -52,7 +52,7 @@ def time_flags(
         is_following: Whether the range ends at the current time. If not, the "now" label is omitted.
     """
     theme = view.theme
-    flags = list[TimeLabel]()
+    labels = list[TimeLabel]()
 
     def add(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> None:
         width = measure_text(text, px) + padding
@@ -61,8 +61,8 @@ def time_flags(
         left = axis.right() - max(width, scale.width_px - offset)
         place = QRectF(left, axis.top() + 1, width, axis.height() - 2)
 
-        flags[:] = [flag for flag in flags if not flag.place.intersects(place)]
-        flags.append(TimeLabel(place, text, fill, colour))
+        labels[:] = [label for label in labels if not label.place.intersects(place)]
+        labels.append(TimeLabel(place, text, fill, colour))
 
     def text_of(at_ns: int) -> str:
         days = count_days(view.times, at_ns, scale.since_ns, scale.until_ns, view.present_ns)
@@ -75,4 +75,4 @@ def time_flags(
         add(selected_ns, text_of(selected_ns), theme.accent_fill, theme.on_accent)
     if pointed_ns and pointed_ns != selected_ns:
         add(pointed_ns, text_of(pointed_ns), theme.surface, theme.text)
-    return flags
+    return labels

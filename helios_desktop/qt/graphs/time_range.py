@@ -20,7 +20,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.times import RangeS
 from helios_desktop.core.recordings.time_parser import TimeParseError, parse_instant, resolve
-from helios_desktop.qt.navigation_state import MIN_RANGE_S, bounded
+from helios_desktop.qt.navigation_state import MIN_RANGE_S, clamp_range
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import ToolButton, make_button
 from helios_desktop.qt.widgets.dialogs import NARROW, ModalDialog, add_row, make_form
@@ -67,7 +67,7 @@ class VisibleRange(QObject):
         self._data_s = 0.0
 
         view.source_changed.connect(self._open_whole)
-        view.navigator.present_requested.connect(self._open_whole)
+        view.navigator.live_requested.connect(self._open_whole)
 
     def _open_whole(self) -> None:
         was_whole = self._opens_whole
@@ -110,12 +110,12 @@ class VisibleRange(QObject):
             return self.length_s
 
         monitor = self._view.live
-        if monitor is not None and monitor.config.past is not None:
+        if monitor is not None and monitor.config.seed_history is not None:
             # The demo is backfilled so that its graphs look full, so only grow the range once the data fills it.
             return max((step for step in _STEPS_S if step <= self._data_s), default=self.length_s)
 
-        room_s = next((step for step in _STEPS_S if step >= self._data_s), self.length_s)
-        return min(self.length_s, room_s)
+        fitting_s = next((step for step in _STEPS_S if step >= self._data_s), self.length_s)
+        return min(self.length_s, fitting_s)
 
     @property
     def is_whole(self) -> bool:
@@ -143,7 +143,7 @@ class VisibleRange(QObject):
 
     def select(self, start_s: float, end_s: float) -> None:
         """Show a fixed range, given in epoch seconds. It is clamped to `limits` and widened to at least 1 s."""
-        self._view.navigator.select_range(bounded((start_s, end_s), self.limits))
+        self._view.navigator.select_range(clamp_range((start_s, end_s), self.limits))
 
     def fit_to_data(self, end_ns: EpochNs) -> None:
         """Fit the range to the data up to `end_ns`. This is the only way that the duration changes automatically."""

@@ -88,7 +88,7 @@ class DetailsPage(QWidget):
     def __init__(self, view: ViewContext, title: str = "") -> None:
         super().__init__()
         self._view = view
-        self._drawn: object = None
+        self._render_key: object = None
         self._messages: dict[str, str] = {}
         self.title = title
         self.subject = ""
@@ -121,15 +121,15 @@ class DetailsPage(QWidget):
         In live view, the time is compared in whole seconds. Call `redraw` after any other change.
         """
         view = self._view
-        is_waiting = view.is_loading and self._drawn is not None
+        is_waiting = view.is_loading and self._render_key is not None
         show_dimmed(self.text, is_dimmed=is_waiting)
         if is_waiting:
             return
         # Limit live updates to one per second: text layout is the most expensive part of a window refresh.
         now = view.now_ns // NS if view.is_present else (view.now_ns, view.missing)
-        drawn = now, view.health.level, view.theme, view.times, self.width()
-        if self.isVisible() and drawn != self._drawn:
-            self._drawn = drawn
+        render_key = now, view.health.level, view.theme, view.times, self.width()
+        if self.isVisible() and render_key != self._render_key:
+            self._render_key = render_key
             shown_messages = self._messages
             self._messages = {}
             body = self.make_body()
@@ -142,7 +142,7 @@ class DetailsPage(QWidget):
 
     def redraw(self) -> None:
         """Force a rebuild of the page. A hidden page is rebuilt on the first `refresh` after it is shown."""
-        self._drawn = None
+        self._render_key = None
         self.refresh()
 
     def add_button(self, text: str, run: Callable[[], object]) -> ToolButton:

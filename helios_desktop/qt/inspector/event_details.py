@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.graphs.query import SAME_TIME_NS, read_message
-from helios_desktop.core.model.change_text import change_sentence
+from helios_desktop.core.model.change_text import describe_change
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import explanation
@@ -347,6 +347,6 @@ def _related_line(event: Event, related: RelatedEvent) -> DetailLine:
     """Return a row for a related event, labelled with its time offset, such as `+2.1 s`."""
     other = related.event
     offset_ns = other.at_ns - event.at_ns
-    emphasis, text = change_sentence(other)
+    emphasis, text = describe_change(other)
     text = " ".join(filter(None, (text, _RELATIONS[related.relation])))
     return DetailLine(signed_text(duration_text, offset_ns), emphasis, text, link=f"{_EVENT}{related.number}")

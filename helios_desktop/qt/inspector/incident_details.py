@@ -18,7 +18,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.recordings.seek import EmptyError, state_at_time
+from helios_desktop.core.recordings.seek import EmptyRecordingError, state_at_time
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.timeline.evidence import EvidenceLine
 from helios_desktop.core.timeline.incident_description import IncidentDescription
@@ -41,7 +41,7 @@ from helios_system.tasks import LatestTask, Tasks
 
 MAX_REASONS: Final = 16
 """Maximum number of health reasons to list. Reasons are sorted by severity, so the least important are dropped."""
-_SHARES: Final = (0.5, 0.75, 0.9, 0.25)
+_SAMPLE_FRACTIONS: Final = (0.5, 0.75, 0.9, 0.25)
 """Fractions of a past incident's duration at which to look for failed links.
 
 Reports near the start or end of the incident may not show the failure.
@@ -61,8 +61,8 @@ class IncidentDetails(DetailsPage):
     def __init__(self, view: ViewContext, tasks: Tasks, offered: Callable[[Sequence[str]], Mapping[str, str]]) -> None:
         super().__init__(view)
         self._offered = offered
-        self._picture = QImage()
-        self._picture_number = 0
+        self._diagram = QImage()
+        self._diagram_number = 0
         self._past_state: ClusterState | None = None
         self._last_request: tuple[Path, RangeNs] | None = None
         self._loading = LatestTask(tasks)
@@ -200,10 +200,10 @@ class IncidentDetails(DetailsPage):
             return ""
 
         self.text.setAccessibleDescription(" ".join(link.text for link in links))
-        if image != self._picture:
-            self._picture = image
-            self._picture_number += 1  # a new image name forces a relayout
-        name = f"connectivity{self._picture_number}"
+        if image != self._diagram:
+            self._diagram = image
+            self._diagram_number += 1  # a new image name forces a relayout
+        name = f"connectivity{self._diagram_number}"
         size = image.deviceIndependentSize().toSize()
         self.text.images = {name: image}
         return section(
@@ -239,10 +239,10 @@ def _has_failed_link(state: ClusterState) -> bool:
 def _read_state(path: Path, since_ns: int, until_ns: int) -> ClusterState | None:
     try:
         with JournalReader(path) as reader:
-            for share in _SHARES:
+            for share in _SAMPLE_FRACTIONS:
                 state = state_at_time(reader, since_ns + round(share * (until_ns - since_ns)))
                 if since_ns <= state.now_ns <= until_ns and _has_failed_link(state):
                     return state
             return None
-    except (*FAILURES, EmptyError):
+    except (*FAILURES, EmptyRecordingError):
         return None

@@ -6,7 +6,7 @@ from itertools import islice
 from typing import Final
 
 from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
-from helios_desktop.core.cluster.ingest.staleness import present_metrics
+from helios_desktop.core.cluster.ingest.staleness import current_metrics
 from helios_desktop.core.cluster.node_values import NODE_VALUES, NodeContext, disk_values
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, observers_by_node
@@ -21,7 +21,7 @@ from helios_desktop.core.model.formatting import (
     date_time_text,
     latency_text,
     plain_numbers,
-    sent_number_text,
+    precise_number_text,
     signed_text,
 )
 from helios_desktop.core.model.health import Health, MemberHealth
@@ -326,13 +326,16 @@ def _metrics(state: ClusterState, node: str, now_ns: int) -> Iterator[DetailLine
         return
 
     table = observer.report.metrics
-    present = present_metrics(state, observer)
+    present = current_metrics(state, observer)
     for name, metric in islice(table.value.metrics.items(), _MAX_METRICS):
         title = f"Count of {name}" if metric.is_distribution else name
         sent_ns = observer.report.lacking_metrics_ns.get(name, table.at_ns)
         age = "" if name in present else f"{age_text(now_ns - sent_ns)} ago"
         yield DetailLine(
-            sanitize_line(title), sent_number_text(metric.value), sanitize_line(f"({metric.type}) {metric.help}"), age
+            sanitize_line(title),
+            precise_number_text(metric.value),
+            sanitize_line(f"({metric.type}) {metric.help}"),
+            age,
         )
 
     omitted_count = len(table.value.metrics) - _MAX_METRICS
@@ -364,9 +367,9 @@ def _history(node: NodeState, times: TimeStyle) -> Iterator[DetailLine]:
 
 def _test_line(result: CheckResult) -> DetailLine:
     """Format a connection test step as a row."""
-    signs = {Outcome.OK: "✓", Outcome.FAILED: "✕", Outcome.NOTE: "!", Outcome.SKIPPED: "·"}
+    symbols = {Outcome.OK: "✓", Outcome.FAILED: "✕", Outcome.NOTE: "!", Outcome.SKIPPED: "·"}
     text = " ".join(filter(None, (result.text, result.advice)))
-    name = f"{signs[result.outcome]} {step_name(result.step)}"
+    name = f"{symbols[result.outcome]} {step_name(result.step)}"
     if result.outcome in (Outcome.FAILED, Outcome.NOTE):
         return DetailLine(name, emphasis=text)
     return DetailLine(name, emphasis="", text=text)

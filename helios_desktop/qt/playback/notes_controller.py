@@ -14,15 +14,15 @@ from PySide6.QtWidgets import QDialog, QPlainTextEdit, QWidget
 
 from helios_desktop.core.journal.appender import add_note, remove_note
 from helios_desktop.core.journal.errors import FAILURES
-from helios_desktop.core.journal.files import RecordingError, unreadable
-from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, tidy_text
+from helios_desktop.core.journal.files import RecordingError, unreadable_error
+from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, new_note, sanitize_text
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.qt.playback.notes_dialog import NotesDialog, note_about
+from helios_desktop.qt.playback.notes_dialog import NotesDialog, note_subject
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.buttons import make_button
@@ -35,7 +35,7 @@ _TEXT_PX: Final = 96
 _NOT_RECORDED: Final = "Notes need a recording, and nothing is recorded for this cluster."
 
 
-class _Text(QPlainTextEdit):
+class _NoteEditor(QPlainTextEdit):
     """Note editor in which Enter accepts the dialog, Shift+Enter inserts a newline, and Tab moves the focus."""
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
@@ -53,14 +53,14 @@ class NoteDialog(ModalDialog):
     Args:
         parent: The parent window or dialog.
         title: The dialog title.
-        on: A description of the note's subject; see `instant_about`.
+        on: A description of the note's subject; see `new_note_subject`.
         text: The initial note text.
         problem: The error from the previous save attempt, if any.
     """
 
     def __init__(self, parent: QWidget, *, title: str, on: str, text: str = "", problem: str = "") -> None:
         super().__init__(title, parent, NARROW)
-        self.edit = _Text(text)
+        self.edit = _NoteEditor(text)
         self.edit.setProperty("kind", "field")
         self.edit.setTabChangesFocus(True)
         self.edit.setFixedHeight(_TEXT_PX)
@@ -87,7 +87,7 @@ class NoteDialog(ModalDialog):
         return self.edit.toPlainText().strip()
 
 
-def instant_about(at_ns: EpochNs, until_ns: EpochNs | None, summary: str, style: TimeStyle) -> str:
+def new_note_subject(at_ns: EpochNs, until_ns: EpochNs | None, summary: str, style: TimeStyle) -> str:
     """Describe the time, range or event that a new note refers to, for display in the note dialog.
 
     Args:
@@ -140,7 +140,7 @@ class NotesController:
         self._tasks = tasks
         self._show_error = show_error
         self._view = view
-        self._asking: object | None = None
+        self._prompt_token: object | None = None
         self.list = NotesDialog(window)
         self.list.chosen.connect(go)
         self.list.edit_requested.connect(lambda note: self._start(partial(self._edit, note)))
@@ -179,18 +179,18 @@ class NotesController:
         self._tasks.start(self._load(path))
 
     def _start(self, ask: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        if self._asking is None:
-            self._asking = asking = object()
-            self._tasks.start(self._run(ask, asking))
+        if self._prompt_token is None:
+            self._prompt_token = prompt_token = object()
+            self._tasks.start(self._run(ask, prompt_token))
 
-    async def _run(self, ask: Callable[[], Coroutine[Any, Any, None]], asking: object) -> None:
+    async def _run(self, ask: Callable[[], Coroutine[Any, Any, None]], prompt_token: object) -> None:
         try:
             await ask()
         except RecordingError as error:
             self._show_error(str(error))
         finally:
-            if self._asking is asking:
-                self._asking = None
+            if self._prompt_token is prompt_token:
+                self._prompt_token = None
 
     async def _add_note(self, number: int | None, span: tuple[int, int | None] | None) -> None:
         source = self._view.source
@@ -212,17 +212,17 @@ class NotesController:
         async def save(text: str) -> None:
             await self._save(path, new_note(text, time.time_ns(), at_ns, until_ns=until_ns, event=number))
 
-        await self._ask("Add a note", instant_about(at_ns, until_ns, summary_text, self._view.times), "", save)
+        await self._ask("Add a note", new_note_subject(at_ns, until_ns, summary_text, self._view.times), "", save)
 
     async def _edit(self, note: Note) -> None:
         path = self._path
         if path is None:
             return
         at = date_time_text(note.at_ns, self._view.times, digits=9, with_zone=True)
-        about = f"{at}  {note_about(note, self.list.summaries, self._view.times)}"
+        about = f"{at}  {note_subject(note, self.list.summaries, self._view.times)}"
 
         async def save(text: str) -> None:
-            await self._save(path, replace(note, text=tidy_text(text), written_ns=time.time_ns()))
+            await self._save(path, replace(note, text=sanitize_text(text), written_ns=time.time_ns()))
 
         await self._ask("Edit note", about, note.text, save)
 
@@ -259,7 +259,7 @@ class NotesController:
                 return
 
     async def _show_dialog(self, title: str, on: str, text: str, problem: str) -> str | None:
-        self._asking = object()
+        self._prompt_token = object()
         parent = self.list if self.list.isVisible() else self._window
         dialog = NoteDialog(parent, title=title, on=on, text=text, problem=problem)
         try:
@@ -267,7 +267,7 @@ class NotesController:
             return dialog.text if result == QDialog.DialogCode.Accepted else None
         finally:
             dialog.deleteLater()
-            self._asking = None  # the next dialog may open while this note is written
+            self._prompt_token = None  # the next dialog may open while this note is written
 
     def _monitor_of(self, path: Path) -> Monitor | None:
         """Return the live monitor that writes to `path`, if any. Notes for that file must go through the monitor."""
@@ -311,7 +311,7 @@ def _read_notes(path: Path) -> _LoadedNotes:
             rows = reader.rows(note.event for note in notes if note.event is not None)
             return _LoadedNotes(notes, {number: row.summary for number, row in rows.items()})
     except FAILURES as error:
-        raise unreadable(path, error) from error
+        raise unreadable_error(path, error) from error
 
 
 def _read_summaries(path: Path, numbers: Sequence[int]) -> dict[int, tuple[int, str]]:
@@ -320,4 +320,4 @@ def _read_summaries(path: Path, numbers: Sequence[int]) -> dict[int, tuple[int, 
         with JournalReader(path) as reader:
             return {number: (row.at_ns, row.summary) for number, row in reader.rows(numbers).items()}
     except FAILURES as error:
-        raise unreadable(path, error) from error
+        raise unreadable_error(path, error) from error

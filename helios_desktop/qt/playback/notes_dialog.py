@@ -44,7 +44,7 @@ class NotesModel(QStandardItemModel):
         self._style = style
         self.horizontalHeaderItem(0).setText(f"Time {zone_label(style, notes[0].at_ns)}" if notes else "Time")
         for note in notes:
-            texts = note.text.replace("\n", " ⏎ ") or "(no text)", note_about(note, summaries, style)
+            texts = note.text.replace("\n", " ⏎ ") or "(no text)", note_subject(note, summaries, style)
             items = [QStandardItem(text) for text in (date_time_text(note.at_ns, style), *texts)]
             for item in items:
                 item.setToolTip(plain_tip(item.text()))
@@ -130,7 +130,7 @@ class NotesDialog(Dialog):
         self._show_selected()
 
 
-def note_about(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:
+def note_subject(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:
     """Describe a note's subject: its event's summary, its range's length and end, or `this time`.
 
     Args:

@@ -13,7 +13,7 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.model.formatting import zone_of
 from helios_desktop.core.model.times import RangeNs
-from helios_desktop.core.timeline.historical_health import is_trouble
+from helios_desktop.core.timeline.historical_health import is_fault_or_outage
 from helios_desktop.core.timeline.incident_description import IncidentDescription, describe_incident
 from helios_desktop.qt.app_interface import AppInterface
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
@@ -173,7 +173,7 @@ class PlaybackController:
     def _last_incident(self) -> IncidentDescription | None:
         """Describe the incident with the newest fault or outage, if there is one."""
         view = self._view
-        row = max(filter(is_trouble, view.periods or ()), key=lambda row: row.at_ns, default=None)
+        row = max(filter(is_fault_or_outage, view.periods or ()), key=lambda row: row.at_ns, default=None)
         if row is None or row.incident is None:
             return None
         return describe_incident(row.incident, view.latest, zone_of(view.times), row.until_ns)

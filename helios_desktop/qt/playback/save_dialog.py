@@ -154,23 +154,23 @@ def time_span_options(
     is_chosen = selected is not None or description is not None
     default_minutes = 0 if is_chosen or is_opened else 30
 
-    found = []
+    options = []
     if description is not None:
         since_ns, until_ns = description.range_ns
         detail = _span_text((since_ns, min(until_ns, end_ns)), style)  # the margin may extend into the future
         text = "Around this incident" if is_shown else "Around the last incident"
-        found.append(TimeSpanOption(text, description.range_ns, detail, is_default=selected is None))
+        options.append(TimeSpanOption(text, description.range_ns, detail, is_default=selected is None))
     if selected is not None:
-        found.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
+        options.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
     for minutes in (5, 30):
         text = f"Last {plural(minutes, 'minute')}"
         since_ns = end_ns - minutes * MINUTE_NS
         detail = f"until {date_time_text(end_ns, style, with_zone=True)}"
-        found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_default=minutes == default_minutes))
+        options.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_default=minutes == default_minutes))
     if view is not None:
-        found.append(TimeSpanOption("Visible range of the graphs", view, _span_text(view, style)))
-    found.append(TimeSpanOption("Everything recorded", None, is_default=is_opened and not is_chosen))
-    return tuple(found)
+        options.append(TimeSpanOption("Visible range of the graphs", view, _span_text(view, style)))
+    options.append(TimeSpanOption("Everything recorded", None, is_default=is_opened and not is_chosen))
+    return tuple(options)
 
 
 def save_recording(source: Path, span: RangeNs | None, path: Path, progress: Progress) -> str:

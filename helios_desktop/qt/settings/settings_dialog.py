@@ -76,8 +76,8 @@ class SettingRow(QWidget):
         policy.setRetainSizeWhenHidden(True)
         self.back.setSizePolicy(policy)
         self.error.hide()
-        words = vbox(hbox(self.title, self.back, None, gap=PAD), self.about, self.error, None)
-        line = hbox(words, self._control_and_unit(), gap=PADDING, margins=(0, 6, 0, 7), grows=words)
+        text_column = vbox(hbox(self.title, self.back, None, gap=PAD), self.about, self.error, None)
+        line = hbox(text_column, self._control_and_unit(), gap=PADDING, margins=(0, 6, 0, 7), grows=text_column)
         self.setLayout(vbox(make_rule(), line))
         self.about.setVisible(bool(self.setting.about))  # must follow setLayout, or it would open as a window
 
@@ -136,7 +136,7 @@ class SettingsDialog(ModalDialog):
         path = self._settings.file.path
         problem = ""
         try:
-            self._settings.file.begin()
+            self._settings.file.ensure_exists()
         except SettingsError as error:
             problem = str(error)
         else:

@@ -28,7 +28,7 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource, environmen
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.commands.actions import Action
-from helios_desktop.qt.commands.commands import shown_keys
+from helios_desktop.qt.commands.commands import format_shortcut
 from helios_desktop.qt.style.dimensions import MARGIN, dimensions_for, scaled
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.subscriptions.toggles import SubscriptionsButton
@@ -52,9 +52,9 @@ from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
     connection_summary,
-    needs_sign_in,
+    display_level,
     recording_text,
-    shown_level,
+    requires_login,
     warning_text,
 )
 from helios_protocol.sorting import sorted_names
@@ -64,7 +64,7 @@ from helios_protocol.topics import Topic
 RECORDER_NOT_MUTED: Final = "Only this program is muted: the recorder still sends its own alerts."
 _MINUTE_NS: Final = 60 * NS
 _DATE_FROM_PX: Final = 1_100
-_WORDS_FROM_PX: Final = 860
+_LABELS_FROM_PX: Final = 860
 """Minimum width for text labels. Narrower windows use icons to leave space for timestamps."""
 _LOST: Final = "Lost the connection to"
 _BAD_LEVELS: Final = (Health.DEGRADED, Health.CRITICAL)
@@ -75,7 +75,7 @@ _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 class Header(QFrame):
     """Top bar and health headline, coloured by health level. The height does not change with the health.
 
-    The owner must connect the navigation and connection buttons, such as `why`, `reconnect` and `sign_in`.
+    The owner must connect the navigation and connection buttons, such as `why`, `reconnect` and `log_in`.
 
     Args:
         view: The shared view state.
@@ -118,10 +118,10 @@ class Header(QFrame):
         self.wait = make_label(kind="faint")
         self.why = ToolButton("Why?", kind="filled")
         self.reconnect = ToolButton("Reconnect now", kind="filled")
-        self.sign_in = ToolButton("Log in", kind="filled")
+        self.log_in = ToolButton("Log in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
         # These go on the first line, because connection advice needs the entire second line.
-        self._connection_controls = (self.wait, self.reconnect, self.sign_in, self.edit)
+        self._connection_controls = (self.wait, self.reconnect, self.log_in, self.edit)
         self.heading = Heading(*self._connection_controls)
         self._demo_buttons: tuple[ToolButton, ...] = ()
 
@@ -198,7 +198,7 @@ class Header(QFrame):
 
     def _show_headline(self, headline: Headline, health: ClusterHealth) -> None:
         view = self._view
-        level = shown_level(view.state, health)
+        level = display_level(view.state, health)
         self._level = level
         show_health(self, level)
 
@@ -225,7 +225,7 @@ class Header(QFrame):
         if self._view.is_present:
             faults = [(finding.cause, finding.nodes) for finding in health.findings]
             observers = self._view.state.observers.values() if health.level is Health.UNKNOWN else ()
-            logins = [observer.name for observer in observers if needs_sign_in(observer)]
+            logins = [observer.name for observer in observers if requires_login(observer)]
             state = self._level, health.leader, faults, logins, bool(self.headline.warning)
         else:
             state = self.headline.text
@@ -243,7 +243,7 @@ class Header(QFrame):
         source = view.source
         if source is None:
             return
-        is_wide = self.width() >= scaled(_WORDS_FROM_PX)
+        is_wide = self.width() >= scaled(_LABELS_FROM_PX)
 
         show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
         alerts = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
@@ -257,7 +257,7 @@ class Header(QFrame):
         self.domain.show_line(view.names.label if is_wide else "")
         self._show_time(is_wide=self.width() >= scaled(_DATE_FROM_PX))
         self._show_unmute()
-        self._show_present()
+        self._show_live_status()
 
         environment = label_of(source)
         band = view.theme.band(self._level)
@@ -310,7 +310,7 @@ class Header(QFrame):
         button_text, _run = self._pause_action()
         if button_text == "Pause":
             self.pause.show_parts(button_text, "pause")
-            self.pause.setToolTip(f"Pause the view. Recording continues. ({shown_keys('Ctrl+P')})")
+            self.pause.setToolTip(f"Pause the view. Recording continues. ({format_shortcut('Ctrl+P')})")
         else:
             self.pause.show_parts(button_text, "")
             self.pause.setToolTip("")
@@ -335,7 +335,7 @@ class Header(QFrame):
             text = f"Alerts muted until {end}"
 
         self.unmute.setAccessibleName(text)
-        if self.width() < scaled(_WORDS_FROM_PX):
+        if self.width() < scaled(_LABELS_FROM_PX):
             text = ""
         elif self.width() < scaled(_DATE_FROM_PX) or not view.is_present:
             text = f"until {end}"
@@ -343,7 +343,7 @@ class Header(QFrame):
         show_tip(self.unmute, tip)
         self.unmute.show()
 
-    def _show_present(self) -> None:
+    def _show_live_status(self) -> None:
         view = self._view
         live = view.live
         health = view.latest_health
@@ -359,7 +359,7 @@ class Header(QFrame):
             self.live.show_parts(text, "dot" if connections.level is Health.HEALTHY else "dot_outline")
             show_tip(self.live, f"{recording_text(live)}\n{warning}".strip())
         else:
-            level = shown_level(live.state, health)
+            level = display_level(live.state, health)
             show_health(self.live, level if level in _BAD_LEVELS else Health.HEALTHY)
             self.live.show_parts(f"Now: {self._live_headline}", "")
             show_tip(self.live, f"Now: {self._live_headline}. {health.detail}")
@@ -377,7 +377,7 @@ class Header(QFrame):
         needs_login = False
         countdown = ""
         if is_lost and problem is not None:
-            needs_login = needs_sign_in(problem.observer)
+            needs_login = requires_login(problem.observer)
             countdown = problem.countdown(view.now_ns)
         self.reconnect.setText("Connect" if is_disconnected else "Reconnect now")
         show_text(self.wait, countdown)
@@ -386,7 +386,7 @@ class Header(QFrame):
         self.wait.setVisible(bool(countdown))
         self.why.setVisible((health.level in _BAD_LEVELS or is_unexplained) and view.nav_state.page != "why")
         self.reconnect.setVisible(is_lost and not needs_login)
-        self.sign_in.setVisible(needs_login)
+        self.log_in.setVisible(needs_login)
         self.edit.setVisible(is_lost and has_failed and view.demo is None)
         for button in self._demo_buttons:
             button.setVisible(view.demo is not None and view.is_present)
@@ -448,8 +448,8 @@ def headline_of(
     sentence = health.detail
     since_ns = headline_since_ns(state, health)
     if problem is not None and health.level is Health.UNKNOWN:
-        text, sentence, since_ns = _about_connections(state, health, problem, now_ns)
-    if health.level is Health.UNKNOWN and shown_level(state, health) is Health.CRITICAL:
+        text, sentence, since_ns = _connection_headline(state, health, problem, now_ns)
+    if health.level is Health.UNKNOWN and display_level(state, health) is Health.CRITICAL:
         if text == health.headline:
             text = f"No {state.noun} is responding"
         sentence = _at_last_report(state, times)
@@ -470,7 +470,7 @@ def headline_of(
     return Headline(names.shorten(text), duration, names.shorten(sentence), names.shorten(warning_text(state, now_ns)))
 
 
-def _about_connections(
+def _connection_headline(
     state: ClusterState, health: ClusterHealth, problem: ConnectionProblem, now_ns: EpochNs
 ) -> tuple[str, str, EpochNs | None]:
     """Return `(headline, detail, start time)` for a cluster with unknown health and a connection problem."""

@@ -77,12 +77,12 @@ class NodeCards(QWidget):
         columns = math.ceil(count / rows)
         self._place(columns, [card.node for card in cards])
 
-        room = (self.width() - 2 * MARGIN + GAP) // columns - _FRAME_PX
-        labels = _fitting_labels(cards, room) if rows <= _MAX_FULL_ROWS else None
+        available_px = (self.width() - 2 * MARGIN + GAP) // columns - _FRAME_PX
+        labels = _fitting_labels(cards, available_px) if rows <= _MAX_FULL_ROWS else None
         colours = view.colours_with(self.cards)
         for card in cards:
             colour = view.theme.member_colour(colours[card.node])
-            self.cards[card.node].show_card(card, colour, labels, room)
+            self.cards[card.node].show_card(card, colour, labels, available_px)
 
     def _max_columns(self) -> int:
         # Use the window width, so that opening the side panel narrows the cards without reflowing them.
@@ -124,8 +124,8 @@ def _blank(card: Card, reason: str) -> Card:
     return card._replace(state=reason, is_past=False, values=values)
 
 
-def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
-    """Return the labels of the values that fit into `room` pixels on every card."""
+def _fitting_labels(cards: Sequence[Card], available_px: int) -> set[str]:
+    """Return the labels of the values that fit into `available_px` pixels on every card."""
     widths: dict[str, float] = {}
     for card in cards:
         for value in card.values:
@@ -137,7 +137,7 @@ def _fitting_labels(cards: Sequence[Card], room: int) -> set[str]:
     optional_labels = sorted(priorities, key=lambda label: priorities[label])[1:]
     gap = scaled(_COLUMN_GAP)
     for label in reversed(optional_labels):
-        if sum(width + 1 + gap for width in widths.values()) - gap > room:
+        if sum(width + 1 + gap for width in widths.values()) - gap > available_px:
             del widths[label]
     return set(widths)
 
@@ -197,14 +197,14 @@ class NodeCard(RowButton):
         self.setCheckable(True)
         self.clicked.connect(lambda is_checked: view.navigator.open_node(self.card.node if is_checked else None))
 
-    def show_card(self, card: Card, colour: QColor, labels: set[str] | None, room: int) -> None:
+    def show_card(self, card: Card, colour: QColor, labels: set[str] | None, available_px: int) -> None:
         """Update the card's contents.
 
         Args:
             card: The contents to display.
             colour: The colour of the node's lines in the graphs.
             labels: The labels of the values to show, or None to show only the title.
-            room: The width available for text, in pixels.
+            available_px: The width available for text, in pixels.
         """
         view = self._view
         theme = view.theme
@@ -212,7 +212,7 @@ class NodeCard(RowButton):
         for link in self.links:
             link.setEnabled(view.live is not None)
 
-        inputs = card, colour, labels, room, view.names
+        inputs = card, colour, labels, available_px, view.names
         if inputs == self._last_inputs:
             return
         self.card = card
@@ -237,27 +237,27 @@ class NodeCard(RowButton):
         self._placeholder.show_line(card.cause)
         self._placeholder.setVisible(labels is not None and not values)
 
-        self._show_title(room - self._symbol.width() - GAP - 2)
+        self._show_title(available_px - self._symbol.width() - GAP - 2)
 
-    def _show_title(self, room: float) -> None:
+    def _show_title(self, available_px: float) -> None:
         """Fit the title into the available width, giving priority to the state, then the name, then the note."""
         card = self.card
         min_name_px = min(measure_text(name, _TITLE_SIZE, SEMIBOLD) for name in ("node10", card.node))
 
-        state_room = room - min_name_px
+        max_state_px = available_px - min_name_px
         state = card.state
-        if measure_text(state, _TITLE_SIZE) > state_room:
+        if measure_text(state, _TITLE_SIZE) > max_state_px:
             state = state.partition(",")[0]
-        px = fitting_size(state, state_room, _TITLE_SIZE, BODY, SMALL)
-        if measure_text(state, px) > state_room:  # safe to elide, since the icon also shows the state
-            state = QFontMetrics(ui_font(px)).elidedText(state, Qt.TextElideMode.ElideRight, int(state_room))
-        room -= measure_text(state, px)
+        px = fitting_size(state, max_state_px, _TITLE_SIZE, BODY, SMALL)
+        if measure_text(state, px) > max_state_px:  # safe to elide, since the icon also shows the state
+            state = QFontMetrics(ui_font(px)).elidedText(state, Qt.TextElideMode.ElideRight, int(max_state_px))
+        available_px -= measure_text(state, px)
 
-        name = fit_name(self._view.names, card.node, _TITLE_SIZE, max(min_name_px, room))
-        room -= measure_text(name, _TITLE_SIZE, SEMIBOLD) + scaled(GAP)
+        name = fit_name(self._view.names, card.node, _TITLE_SIZE, max(min_name_px, available_px))
+        available_px -= measure_text(name, _TITLE_SIZE, SEMIBOLD) + scaled(GAP)
 
         notes = [card.cause, card.cause_parts[0]] if card.cause and self._placeholder.isHidden() else [card.note]
-        note = next((note for note in notes if measure_text(note, BODY) <= room), "")
+        note = next((note for note in notes if measure_text(note, BODY) <= available_px), "")
 
         show_text(self._name, name)
         self._state.display(state, px)

@@ -29,7 +29,7 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 
 _SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
 _RELAYED: Final = "A recorder forwards everything it sees, so nothing can be turned off here."
-_WORDS_FROM_PX: Final = 1_000
+_LABEL_FROM_PX: Final = 1_000
 """Minimum window width for the button's text label. Narrower windows show an icon."""
 _UPDATE_MS: Final = 1_000
 
@@ -199,7 +199,7 @@ class SubscriptionsButton(ToolButton):
         """
         count = f"{len(self.topics)} of {len(Topic)}"
         self.setVisible(self.monitor is not None)
-        if self.window().width() >= scaled(_WORDS_FROM_PX):
+        if self.window().width() >= scaled(_LABEL_FROM_PX):
             self.show_parts(f"Subscriptions  {count}", "")
         else:
             self.show_parts("" if self.topics == ALL_TOPICS else count, "switch")

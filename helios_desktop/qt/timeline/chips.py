@@ -110,14 +110,14 @@ class Chips(QWidget):
 
     def _fit(self) -> None:
         checked_kinds = self.kinds
-        room = self.width() - self.more.sizeHint().width()
+        available_px = self.width() - self.more.sizeHint().width()
         # Allocate space to checked chips first.
         for kind in sorted(RowKind, key=lambda kind: kind not in checked_kinds):
             button = self.buttons[kind]
             is_wanted = self._is_wanted(kind)
             if is_wanted:
-                room -= button.sizeHint().width() + SPACE
-            button.setVisible(is_wanted and room >= 0)
+                available_px -= button.sizeHint().width() + SPACE
+            button.setVisible(is_wanted and available_px >= 0)
 
     def _open_menu(self) -> None:
         menu = QMenu(self)

@@ -40,9 +40,9 @@ def fit_columns(view: ViewContext, width: int, font_px: int) -> Columns:
     node_px = min(name_px, scaled(_MAX_NAME_PX)) + COLUMN_GAP_PX
     type_px = QFontMetrics(view.theme.mono).horizontalAdvance("connection_rejected ")
 
-    room_px = width - scaled(_MIN_EVENT_PX)
+    available_px = width - scaled(_MIN_EVENT_PX)
     candidates = Columns(time_px, node_px, type_px), Columns(time_px, node_px)
-    return next((columns for columns in candidates if sum(columns) <= room_px), Columns(time_px))
+    return next((columns for columns in candidates if sum(columns) <= available_px), Columns(time_px))
 
 
 class ColumnTitles(QFrame):

@@ -11,7 +11,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.commands.commands import shown_keys
+from helios_desktop.qt.commands.commands import format_shortcut
 from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
@@ -133,7 +133,7 @@ def event_menu(
         menu.addAction("Clear the filter", partial(choose, EventFilter()))
 
     menu.addSeparator()
-    menu.addAction("Copy as text\t" + shown_keys("Ctrl+C"), copier.text)
+    menu.addAction("Copy as text\t" + format_shortcut("Ctrl+C"), copier.text)
     menu.addAction("Copy as JSON", copier.json)
     menu.addAction("Copy raw message", copier.raw)
     return menu

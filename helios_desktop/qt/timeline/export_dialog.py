@@ -77,11 +77,11 @@ class ExportDialog(BaseSaveDialog):
         self._settings = settings
         self._clicked_format = file_format  # fallback for unrecognized file extensions
 
-        self._kept_timeline = TimelineCache()
-        self._source = dataclasses.replace(source_of(source), kept=self._kept_timeline)
-        self._counting = LatestTask(tasks)
-        self._previewing = LatestTask(tasks)
-        self._copying = LatestTask(tasks)
+        self._timeline_cache = TimelineCache()
+        self._source = dataclasses.replace(source_of(source), cache=self._timeline_cache)
+        self._count_task = LatestTask(tasks)
+        self._preview_task = LatestTask(tasks)
+        self._copy_task = LatestTask(tasks)
         self._counts: dict[Query, int] = {}
         self._row_size = 0.0
         self._line_count = 0
@@ -106,13 +106,13 @@ class ExportDialog(BaseSaveDialog):
         self.written.connect(self._remember)
         self._build(view)
         self._show_choices()
-        self._counting.start(self._count())
+        self._count_task.start(self._count())
 
     def done(self, result: int) -> None:
         """Cancel background reads and close the dialog with `result`, a `QDialog.DialogCode`."""
-        for task in (self._counting, self._previewing, self._copying):
+        for task in (self._count_task, self._preview_task, self._copy_task):
             task.cancel()
-        self._kept_timeline.close()
+        self._timeline_cache.close()
         super().done(result)
 
     @property
@@ -170,7 +170,7 @@ class ExportDialog(BaseSaveDialog):
         self.copy.setEnabled(False)
         self._row_size = 0.0
         self._show_size()
-        self._previewing.start(self._preview(self._request()))
+        self._preview_task.start(self._preview(self._request()))
 
     async def _preview(self, request: ExportRequest) -> None:
         # Markdown groups repeats, so its row count is known only after rendering.
@@ -224,7 +224,7 @@ class ExportDialog(BaseSaveDialog):
         self.size_note.setText(f"{count_text(count, 'row')}, about {size_text(round(count * self._row_size))}")
 
     def _copy(self) -> None:
-        self._copying.start(self._copy_lines(self._request()))
+        self._copy_task.start(self._copy_lines(self._request()))
 
     async def _copy_lines(self, request: ExportRequest) -> None:
         try:
@@ -290,7 +290,7 @@ class ExportDialog(BaseSaveDialog):
 
 
 def _scope_text(query: Query, view: ViewContext) -> str:
-    """Describe a query's scope, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
+    """Describe a query's scope, such as `ElectionBurst and membership with “node2”, 02:10:00 to 03:10:00`."""
     if query.keys is not None:
         return "Selected rows"
     if query == Query(ALL_KINDS):

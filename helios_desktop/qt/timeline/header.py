@@ -22,12 +22,12 @@ from helios_desktop.qt.widgets.labels import ElidedLabel, make_label, show_font,
 from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_protocol.timestamps import NS
 
-_TYPING_MS: Final = 120
+_DEBOUNCE_MS: Final = 120
 """Debounce delay before a typed filter is applied."""
 _MIN_FIELD_PX: Final = 140
 _MAX_FIELD_PX: Final = 320
 _TITLE_FROM_PX: Final = 800
-_WORDS_FROM_PX: Final = 1_060
+_LABELS_FROM_PX: Final = 1_060
 """Minimum header width for showing button labels. In narrower headers, the chips need that space."""
 
 
@@ -75,7 +75,7 @@ class TimelineHeader(QWidget):
 
     Args:
         view: The shared view state.
-        known_s: A function that returns the data's time range, used to resolve times without a date.
+        data_range_s: A function that returns the data's time range, used to resolve times without a date.
 
     Attributes:
         filter: The last valid filter in the search field. Set it with `choose`.
@@ -89,10 +89,10 @@ class TimelineHeader(QWidget):
     faults_chosen = Signal()
     """Emitted when the checked chips change and include outages or faults."""
 
-    def __init__(self, view: ViewContext, known_s: Callable[[], RangeS]) -> None:
+    def __init__(self, view: ViewContext, data_range_s: Callable[[], RangeS]) -> None:
         super().__init__()
         self._view = view
-        self._known_s = known_s
+        self._data_range_s = data_range_s
         self._has_error = False
         self._has_message = False
         self._is_typing = False
@@ -117,7 +117,7 @@ class TimelineHeader(QWidget):
         self.message = ElidedLabel("faint")
         self._completions = QStringListModel(self)
         self._completer = QCompleter(self._completions, self)
-        self._typing_timer = QTimer(self, singleShot=True, interval=_TYPING_MS)
+        self._typing_timer = QTimer(self, singleShot=True, interval=_DEBOUNCE_MS)
 
         self._build()
         self._connect()
@@ -219,7 +219,7 @@ class TimelineHeader(QWidget):
 
     def _apply_text(self) -> None:
         self._typing_timer.stop()
-        first_ns, last_ns = (round(at_s * NS) for at_s in self._known_s())
+        first_ns, last_ns = (round(at_s * NS) for at_s in self._data_range_s())
         try:
             event_filter = parse_filter(self.search.text(), (first_ns, last_ns), self._view.times)
         except (FilterTextError, PatternError) as error:
@@ -295,13 +295,13 @@ class TimelineHeader(QWidget):
     # Layout
 
     @property
-    def _has_words(self) -> bool:
-        return self.width() >= scaled(_WORDS_FROM_PX)
+    def _shows_labels(self) -> bool:
+        return self.width() >= scaled(_LABELS_FROM_PX)
 
     def _show_enlarged(self) -> None:
-        word, symbol = ("Restore", "restore") if self._view.nav_state.is_timeline_enlarged else ("Enlarge", "enlarge")
-        self.enlarge.show_parts(word if self._has_words else "", symbol)
-        self.enlarge.setAccessibleName(f"{word} the timeline")
+        label, symbol = ("Restore", "restore") if self._view.nav_state.is_timeline_enlarged else ("Enlarge", "enlarge")
+        self.enlarge.show_parts(label if self._shows_labels else "", symbol)
+        self.enlarge.setAccessibleName(f"{label} the timeline")
 
     def _place_field(self) -> None:
         """Put the filter field beside the chips if it fits there, and otherwise on the second line."""
@@ -333,11 +333,11 @@ class TimelineHeader(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Adapt the fonts and labels to the new width."""
         super().resizeEvent(event)
-        has_words = self._has_words
-        self._title.setVisible(has_words or (self.more_graphs.isHidden() and self.width() >= scaled(_TITLE_FROM_PX)))
+        shows_labels = self._shows_labels
+        self._title.setVisible(shows_labels or (self.more_graphs.isHidden() and self.width() >= scaled(_TITLE_FROM_PX)))
         for button, symbol in ((self.search_button, "search"), (self.more_graphs, "plus")):
-            button.show_parts(button.accessibleName() if has_words else "", symbol)
-            show_tip(button, "" if has_words else button.accessibleName())
+            button.show_parts(button.accessibleName() if shows_labels else "", symbol)
+            show_tip(button, "" if shows_labels else button.accessibleName())
         self._show_enlarged()
 
         px = dimensions_for(self.window().width()).body

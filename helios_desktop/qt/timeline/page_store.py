@@ -16,7 +16,7 @@ from helios_desktop.core.timeline.index import without_range
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import Timeline
 from helios_desktop.qt.journal_queries import JournalQueries
-from helios_desktop.qt.timeline.loader import Loader, Page, Pager
+from helios_desktop.qt.timeline.loader import Page, Pager, TimelineLoader
 from helios_desktop.qt.view_context import ViewContext
 from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import LatestTask, Tasks
@@ -59,7 +59,7 @@ class PageStore(QObject):
         super().__init__(parent)
         self._view = view
         self._origin = _Origin()
-        self._loader: Loader | None = None
+        self._loader: TimelineLoader | None = None
         self._file: JournalQueries | None = None
 
         self.page = Page()
@@ -120,7 +120,7 @@ class PageStore(QObject):
         self.close()
         if self._origin != _Origin():
             self._file = None if path is None else JournalQueries(path)
-            self._loader = Loader(path, self._origin.live)
+            self._loader = TimelineLoader(path, self._origin.live)
         self.query_needed.emit()
 
     # Current page
@@ -189,7 +189,7 @@ class PageStore(QObject):
         self._load_task.start(self._read(self._loader, query, job, on_loaded))
 
     async def _read(
-        self, loader: Loader, query: Query, job: Callable[[Timeline], Page], on_loaded: Callable[[Page], None]
+        self, loader: TimelineLoader, query: Query, job: Callable[[Timeline], Page], on_loaded: Callable[[Page], None]
     ) -> None:
         try:
             page = await loader.run(job)

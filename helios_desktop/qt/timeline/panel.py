@@ -26,7 +26,7 @@ from helios_desktop.qt.timeline.model import TimelineModel
 from helios_desktop.qt.timeline.page_store import PageStore
 from helios_desktop.qt.timeline.row_list import RowList
 from helios_desktop.qt.view_context import ViewContext
-from helios_desktop.qt.widgets.clipboard import show_at_pointer
+from helios_desktop.qt.widgets.clipboard import show_at_cursor
 from helios_desktop.qt.widgets.layouts import vbox
 from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import Tasks
@@ -41,7 +41,7 @@ class TimelinePanel(QWidget):
         view: The shared view state.
         tasks: The task group for loads and exports.
         length_s: A function that returns the user-chosen duration of the graphs' range, or None.
-        known_s: A function that returns the time range of all data.
+        data_range_s: A function that returns the time range of all data.
     """
 
     page_changed = Signal()
@@ -51,18 +51,18 @@ class TimelinePanel(QWidget):
     """Emitted when the user clicks the new incident count."""
 
     def __init__(
-        self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None], known_s: Callable[[], RangeS]
+        self, view: ViewContext, tasks: Tasks, length_s: Callable[[], int | None], data_range_s: Callable[[], RangeS]
     ) -> None:
         super().__init__()
         self._view = view
         self._tasks = tasks
         self._length_s = length_s
 
-        self.header = TimelineHeader(view, known_s)
+        self.header = TimelineHeader(view, data_range_s)
         self.titles = ColumnTitles()
         self.model = TimelineModel(view)
         self.rows = RowList(view, self.model)
-        self._copier = EventCopier(self.rows, self.model, self.read, show_at_pointer)
+        self._copier = EventCopier(self.rows, self.model, self.read, show_at_cursor)
 
         self._store = PageStore(view, tasks, self)
         self._is_refresh_pending = False
@@ -185,7 +185,7 @@ class TimelinePanel(QWidget):
 
         self._is_refresh_pending = self.is_loading
         if self._store.needs_refresh(self.query):
-            self._load(Pager.held if self._is_held else Pager.followed)
+            self._load(Pager.frozen if self._is_frozen else Pager.with_new_rows)
 
     def scroll_to(self, at_ns: EpochNs, is_wanted: Callable[[Row], bool] = lambda _row: False) -> None:
         """Load the rows around a time in the background, and scroll to them.
@@ -204,7 +204,7 @@ class TimelinePanel(QWidget):
         if self._store.may_lack(at_ns):
             self._load(partial(Pager.around, at_ns=at_ns), then=show)
         else:
-            self._load(Pager.held, then=show)
+            self._load(Pager.frozen, then=show)
 
     def step_to_incident(self, step: int) -> None:
         """Open the next (`step=1`) or previous (`step=-1`) incident, relative to the current selection."""
@@ -247,7 +247,7 @@ class TimelinePanel(QWidget):
     # Loading
 
     @property
-    def _is_held(self) -> bool:
+    def _is_frozen(self) -> bool:
         """Whether the list is frozen, so that new rows are counted but not inserted."""
         if not self._store.is_valid:
             return False
@@ -295,7 +295,7 @@ class TimelinePanel(QWidget):
             self.scroll_to(selection_ns, self._is_selected)
         elif at_ns != before.at_ns:
             if at_ns is None:
-                self.follow_present()
+                self.follow_newest()
             elif at_ns and at_ns != now.paused_ns:
                 self.scroll_to(at_ns, lambda row: self._is_selected(row) and row.covers(at_ns))
 
@@ -414,7 +414,7 @@ class TimelinePanel(QWidget):
         else:
             QTimer.singleShot(0, self, self.refresh)
 
-    def follow_present(self) -> None:
+    def follow_newest(self) -> None:
         """Scroll to the newest rows, and keep them in view."""
         if self._is_reading:
             self.rows.selectionModel().clear()
@@ -423,7 +423,7 @@ class TimelinePanel(QWidget):
     def _reset_list(self) -> None:
         self.rows.selectionModel().clear()
         self.model.collapse()
-        self.follow_present()
+        self.follow_newest()
 
     def _show_new_incidents(self) -> None:
         self.header.clear()
@@ -472,7 +472,7 @@ class TimelinePanel(QWidget):
         header.export.clicked.connect(self.open_export)
         header.unseen_button.clicked.connect(self._show_new_incidents)
         header.left.connect(self.setFocus)
-        header.newer.clicked.connect(self.follow_present)
+        header.newer.clicked.connect(self.follow_newest)
         header.newer.clicked.connect(header.left)
 
         rows = self.rows
@@ -484,7 +484,7 @@ class TimelinePanel(QWidget):
         rows.opened.connect(self._open_row)
 
         view = self._view
-        view.navigator.present_requested.connect(self._reset_list)
+        view.navigator.live_requested.connect(self._reset_list)
         view.navigator.time_selected.connect(self.refresh)
         view.navigator.navigation_changed.connect(self._follow)
         view.navigator.navigation_changed.connect(self._show_columns)

@@ -20,9 +20,9 @@ from helios_desktop.qt.timeline.model import Line, TimelineModel
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
-from helios_desktop.qt.wording.event_text import lasting_colour
+from helios_desktop.qt.wording.event_text import ongoing_colour
 
-_LOUD_KINDS: Final = frozenset({RowKind.OUTAGES, RowKind.FAULTS, RowKind.ERRORS})
+_PROMINENT_KINDS: Final = frozenset({RowKind.OUTAGES, RowKind.FAULTS, RowKind.ERRORS})
 _ROUTINE_KINDS: Final = frozenset({RowKind.PERIODIC, RowKind.STEPS, RowKind.ERRORS, RowKind.SNAPSHOTS})
 _SYMBOLS: Final = {
     "snapshot": "database",
@@ -94,8 +94,8 @@ class RowDelegate(QStyledItemDelegate):
             symbol = _symbol(row)
             if row.is_election:
                 colour = theme.accent
-            elif row.is_lasting or row.kind in _LOUD_KINDS or row.type == "latency_rise":
-                colour = lasting_colour(symbol, theme)
+            elif row.is_lasting or row.kind in _PROMINENT_KINDS or row.type == "latency_rise":
+                colour = ongoing_colour(symbol, theme)
             else:
                 colour = theme.text_tertiary
             draw_symbol(painter, symbol, centre, colour, scaled(px + 1))
@@ -112,12 +112,12 @@ class RowDelegate(QStyledItemDelegate):
 
         is_routine = line.is_inside or row.kind in _ROUTINE_KINDS or row.type == "subscription"
         font = plain if is_routine else bold
-        subject, rest = fitted(
+        subject, rest = elide_message(
             subject=view.names.shorten(self._subject(row)),
             rest=view.names.shorten(row.rest),
             subject_font=font,
             rest_font=plain,
-            room_px=right - left,
+            available_px=right - left,
         )
         _write(painter, left, area, subject, font, muted if is_routine else theme.text)
         left += QFontMetricsF(font).horizontalAdvance(f"{subject} ")
@@ -146,7 +146,7 @@ class RowDelegate(QStyledItemDelegate):
             _write(painter, left, area, text, mono, theme.text_secondary)
         return left + columns.type
 
-    def _node(self, nodes: tuple[str, ...], px: int, room_px: int) -> tuple[str, QColor]:
+    def _node(self, nodes: tuple[str, ...], px: int, available_px: int) -> tuple[str, QColor]:
         """Return the node column's text and colour. Multiple nodes are shown as a count, as the message names them."""
         view = self._view
         theme = view.theme
@@ -154,7 +154,7 @@ class RowDelegate(QStyledItemDelegate):
             return count_text(len(nodes), view.latest.noun), theme.text_secondary
 
         (node,) = nodes
-        name = fit_name(view.names, node, px, room_px, QFont.Weight.Normal)
+        name = fit_name(view.names, node, px, available_px, QFont.Weight.Normal)
         colour = view.colours_with(()).get(node)  # don't allocate colours for arbitrary names in rows
         return name, theme.text_secondary if colour is None else theme.member_colour(colour)
 
@@ -174,7 +174,9 @@ class RowDelegate(QStyledItemDelegate):
         return time_text(row.at_ns, view.times, digits=3 if has_milliseconds else 0)
 
 
-def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_px: float) -> tuple[str, str]:
+def elide_message(
+    subject: str, rest: str, subject_font: QFont, rest_font: QFont, available_px: float
+) -> tuple[str, str]:
     """Elide `subject` and `rest` so that they fit on one line.
 
     Args:
@@ -182,12 +184,12 @@ def fitted(subject: str, rest: str, subject_font: QFont, rest_font: QFont, room_
         rest: The remainder, which follows a space and is elided first.
         subject_font: The font of `subject`.
         rest_font: The font of `rest`.
-        room_px: The available width for both parts.
+        available_px: The available width for both parts.
     """
     metrics = QFontMetricsF(subject_font)
-    rest_px = room_px - metrics.horizontalAdvance(f"{subject} ")
+    rest_px = available_px - metrics.horizontalAdvance(f"{subject} ")
     rest = QFontMetricsF(rest_font).elidedText(rest, Qt.TextElideMode.ElideRight, rest_px) if rest_px > 0 else ""
-    return metrics.elidedText(subject, Qt.TextElideMode.ElideRight, room_px), rest
+    return metrics.elidedText(subject, Qt.TextElideMode.ElideRight, available_px), rest
 
 
 def _symbol(row: Row) -> str:

@@ -63,8 +63,8 @@ class RowList(QListView):
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         self.viewport().setCursor(Qt.CursorShape.PointingHandCursor)
 
-        model.about_to_change.connect(self._note_position)
-        model.changed.connect(self._keep_position)
+        model.about_to_change.connect(self._save_position)
+        model.changed.connect(self._restore_position)
 
         self.older = QPushButton("Older rows", self)
         """Button that loads older rows when the list is too short to scroll."""
@@ -185,12 +185,12 @@ class RowList(QListView):
         with self._silently():
             self.selectionModel().setCurrentIndex(index, QItemSelectionModel.SelectionFlag.ClearAndSelect)
 
-    def _note_position(self) -> None:
+    def _save_position(self) -> None:
         self._anchors = [line.key for line in self._in_view()] if self.verticalScrollBar().value() else []
         middle = self.visualRect(self.currentIndex()).center()
         self._was_selection_in_view = self.current is not None and self.viewport().rect().contains(middle)
 
-    def _keep_position(self) -> None:
+    def _restore_position(self) -> None:
         """Restore the scroll position after a model change, keeping the selected row visible.
 
         Qt only preserves the index of the top row.

@@ -12,7 +12,7 @@ from helios_desktop.qt.style.icons import ICON_PX, line_icon
 
 PADDING: Final = 8
 """Padding between a `ToolButton`'s edge and its text, in pixels."""
-_LEAST_CHARACTERS: Final = 14
+_MIN_CHARACTERS: Final = 14
 
 
 def make_button(text: str, run: Callable[[], object]) -> QPushButton:
@@ -65,7 +65,7 @@ class ToolButton(QToolButton):
         """Return the preferred size, with the width capped if `allow_shrinking` was called."""
         size = self.sizeHint()
         if self.sizePolicy().horizontalPolicy() is QSizePolicy.Policy.Maximum:
-            size.setWidth(min(size.width(), _LEAST_CHARACTERS * self.fontMetrics().horizontalAdvance("n")))
+            size.setWidth(min(size.width(), _MIN_CHARACTERS * self.fontMetrics().horizontalAdvance("n")))
         return size
 
     def initStyleOption(self, option: QStyleOptionToolButton) -> None:

@@ -10,9 +10,9 @@ def copy_to_clipboard(content: str | QImage) -> None:
         QGuiApplication.clipboard().setText(content)
     else:
         QGuiApplication.clipboard().setImage(content)
-    show_at_pointer("Copied")
+    show_at_cursor("Copied")
 
 
-def show_at_pointer(message: str) -> None:
+def show_at_cursor(message: str) -> None:
     """Show a tooltip at the mouse cursor."""
     QToolTip.showText(QCursor.pos(), message)

@@ -60,7 +60,7 @@ def bring_up(dialog: QDialog) -> None:
     dialog.activateWindow()
 
 
-def file_to_open(parent: QWidget, title: str, *filters: str) -> QFileDialog:
+def make_file_chooser(parent: QWidget, title: str, *filters: str) -> QFileDialog:
     """Create a file chooser without showing it. The caller must handle a path that does not exist.
 
     With `ExistingFile`, Qt's own dialog would report a missing file in a message box with its own event loop, and crash

@@ -98,15 +98,15 @@ class Switch(QCheckBox):
     def _paint(self, painter: QPainter) -> None:
         theme = theme_of(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        room = QRectF(0.5, (self.height() - 18) / 2 + 0.5, _TRACK.width() - 1, 17)
+        area = QRectF(0.5, (self.height() - 18) / 2 + 0.5, _TRACK.width() - 1, 17)
         is_on = self.isChecked()
         painter.setOpacity(1.0 if self.isEnabled() else 0.4)
         painter.setPen(QPen(theme.text if is_on else theme.field_line, 1))
         painter.setBrush(theme.text if is_on else theme.field)
-        painter.drawRoundedRect(room, 8.5, 8.5)
+        painter.drawRoundedRect(area, 8.5, 8.5)
         painter.setPen(Qt.PenStyle.NoPen)
         painter.setBrush(theme.dialog if is_on else theme.field_line)
-        painter.drawEllipse(QPointF(room.right() - 8.5 if is_on else room.left() + 8.5, room.center().y()), 5.5, 5.5)
+        painter.drawEllipse(QPointF(area.right() - 8.5 if is_on else area.left() + 8.5, area.center().y()), 5.5, 5.5)
         # When a popover is opened by keyboard, only its parent window has the keyboard focus flag set.
         windows = self.window(), (self.window().parentWidget() or self).window()
         if self.hasFocus() and any(
@@ -114,7 +114,7 @@ class Switch(QCheckBox):
         ):
             painter.setPen(QPen(theme.accent, 2))
             painter.setBrush(Qt.BrushStyle.NoBrush)
-            painter.drawRoundedRect(room.adjusted(0.5, 0, -0.5, 0), 9, 9)
+            painter.drawRoundedRect(area.adjusted(0.5, 0, -0.5, 0), 9, 9)
 
 
 class ColourButton(QToolButton):

@@ -71,11 +71,11 @@ class Heading(QWidget):
         dimensions = dimensions_for(self.window().width())
         text, duration, sentence, warning = headline
         symbol_px = dimensions.headline * 0.86
-        room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
-        room -= sum(control.sizeHint().width() + _GAP for control in self._controls if not control.isHidden())
-        px = fitting_size(text, room, *range(dimensions.headline, 19, -2), weight=MEDIUM)
+        available_px = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
+        available_px -= sum(control.sizeHint().width() + _GAP for control in self._controls if not control.isHidden())
+        px = fitting_size(text, available_px, *range(dimensions.headline, 19, -2), weight=MEDIUM)
 
-        if duration and measure_text(text + duration, px, MEDIUM) > room:
+        if duration and measure_text(text + duration, px, MEDIUM) > available_px:
             sentence = f"{duration[0].upper()}{duration[1:]}. {sentence}"
             duration = ""
         if warning and measure_text(sentence + warning, dimensions.title) > self.contentsRect().width() - _GAP:

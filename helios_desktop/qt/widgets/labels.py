@@ -65,23 +65,23 @@ class ElidedLabel(QLabel):
         if line != self.text():
             _set_text(self, line)
             self.setAccessibleName(line)
-            self._tip = _show_whole_line(self, self._tip, line if self.is_cut else "")
+            self._tip = _update_elision_tip(self, self._tip, line if self.is_cut else "")
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Update the tooltip, since resizing may change whether the text is elided."""
         super().resizeEvent(event)
-        self._tip = _show_whole_line(self, self._tip, self.text() if self.is_cut else "")
+        self._tip = _update_elision_tip(self, self._tip, self.text() if self.is_cut else "")
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Draw the line, with an ellipsis if it does not fit."""
         if not self.is_cut:
             super().paintEvent(event)
             return
-        room = self.contentsRect()
-        text = self.fontMetrics().elidedText(self.text(), Qt.TextElideMode.ElideRight, room.width())
+        area = self.contentsRect()
+        text = self.fontMetrics().elidedText(self.text(), Qt.TextElideMode.ElideRight, area.width())
         with QPainter(self) as painter:
             self.style().drawItemText(
-                painter, room, self.alignment(), self.palette(), self.isEnabled(), text, self.foregroundRole()
+                painter, area, self.alignment(), self.palette(), self.isEnabled(), text, self.foregroundRole()
             )
 
 
@@ -241,7 +241,7 @@ def show_tip(widget: QWidget, text: str) -> None:
         widget.setToolTip(tip)
 
 
-def _show_whole_line(widget: QWidget, before: str, line: str) -> str:
+def _update_elision_tip(widget: QWidget, before: str, line: str) -> str:
     """Set the tooltip to `line` unless the widget has a custom tooltip. Return `before` for the next call."""
     if widget.toolTip() != before:
         return ""

@@ -19,7 +19,7 @@ def hbox(*parts: Part, gap: int = 8, margins: Margins = (0, 0, 0, 0), grows: Par
         grows: The part that takes up the remaining width. Defaults to the spacers.
     """
     box = QBoxLayout(QBoxLayout.Direction.LeftToRight)
-    return _filled(box, parts, gap, margins, grows)
+    return _populate(box, parts, gap, margins, grows)
 
 
 def vbox(*parts: Part, gap: int = 0, margins: Margins = (0, 0, 0, 0), grows: Part = None) -> QBoxLayout:
@@ -32,10 +32,10 @@ def vbox(*parts: Part, gap: int = 0, margins: Margins = (0, 0, 0, 0), grows: Par
         grows: The part that takes up the remaining height. Defaults to the spacers.
     """
     box = QBoxLayout(QBoxLayout.Direction.TopToBottom)
-    return _filled(box, parts, gap, margins, grows)
+    return _populate(box, parts, gap, margins, grows)
 
 
-def _filled(box: QBoxLayout, parts: tuple[Part, ...], gap: int, margins: Margins, grows: Part) -> QBoxLayout:
+def _populate(box: QBoxLayout, parts: tuple[Part, ...], gap: int, margins: Margins, grows: Part) -> QBoxLayout:
     box.setSpacing(gap)
     box.setContentsMargins(*margins)
     for part in parts:

@@ -18,16 +18,16 @@ from helios_desktop.qt.commands.actions import (
     needs_demo,
     needs_live_cluster,
 )
-from helios_desktop.qt.pages import File, Live, OnAllClusters, OnStartPage, live_of
+from helios_desktop.qt.pages import LiveView, OnAllClusters, OnStartPage, RecordingView, live_of
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.panels import Panels
 from helios_system.compat import IS_MACOS
 
-_IN_FRONT: Final = {
+_CLOSE_TARGETS: Final = {
     OnStartPage: "this page",
     OnAllClusters: "this page",
-    Live: "the cluster",
-    File: "the recording",
+    LiveView: "the cluster",
+    RecordingView: "the recording",
 }
 
 
@@ -37,13 +37,13 @@ def action_context(view: ViewContext) -> ActionContext:
     monitor = view.live
     shown = view.navigator.shown
     if shown == OnStartPage():
-        in_front = ""
-    elif isinstance(shown, Live) and view.navigator.incident:
-        in_front = "the incident"
-    elif isinstance(shown, Live) and view.navigator.selected:
-        in_front = "the selected time"
+        close_target = ""
+    elif isinstance(shown, LiveView) and view.navigator.incident:
+        close_target = "the incident"
+    elif isinstance(shown, LiveView) and view.navigator.selected:
+        close_target = "the selected time"
     else:
-        in_front = _IN_FRONT[type(shown)]
+        close_target = _CLOSE_TARGETS[type(shown)]
 
     compares_data = monitor is not None and monitor.can_compare_data
     return ActionContext(
@@ -51,7 +51,7 @@ def action_context(view: ViewContext) -> ActionContext:
         is_connected=monitor is not None,
         has_history=source is not None and source.recording_path is not None,
         has_live=live_of(shown) is not None,
-        in_front=in_front,
+        close_target=close_target,
         is_start_page=isinstance(shown, OnStartPage),
         is_demo=view.demo is not None,
         is_helios=source is not None and source.state.noun == "node" and not compares_data,
@@ -94,8 +94,8 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         run=navigator.close,
         place=MenuSection.CLOSE,
         keys="Ctrl+W",
-        needs=lambda context: "" if context.in_front else "Nothing is open.",
-        dynamic_title=lambda context: f"C&lose {context.in_front}".strip(),
+        needs=lambda context: "" if context.close_target else "Nothing is open.",
+        dynamic_title=lambda context: f"C&lose {context.close_target}".strip(),
     )
 
     side = panels.side
@@ -129,7 +129,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         synonyms="incidents alerts alarms notifications diff what changed",
         is_in_menu=False,
     )
-    words = "election failover leader problem error outage"
+    synonyms = "election failover leader problem error outage"
     yield Action(
         id="events.next",
         title="&Next incident",
@@ -137,7 +137,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         place=MenuSection.EVENTS,
         keys="Ctrl+G",
         needs=needs_data,
-        synonyms=words,
+        synonyms=synonyms,
     )
     yield Action(
         id="events.previous",
@@ -146,7 +146,7 @@ def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterat
         place=MenuSection.EVENTS,
         keys="Ctrl+Shift+G",
         needs=needs_data,
-        synonyms=words,
+        synonyms=synonyms,
     )
     yield Action(
         "events.errors",

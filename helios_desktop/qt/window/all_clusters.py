@@ -23,7 +23,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.app_interface import AppInterface
-from helios_desktop.qt.clusters.cluster_menu import WORST_FIRST, state_of
+from helios_desktop.qt.clusters.cluster_menu import WORST_FIRST, cluster_status
 from helios_desktop.qt.status.card_text import Card, cards_of
 from helios_desktop.qt.status.header import headline_of
 from helios_desktop.qt.style.dimensions import MARGIN, OUTDENT, dimensions_for, scaled
@@ -51,7 +51,7 @@ from helios_desktop.qt.widgets.painting import (
     round_axis_top,
 )
 from helios_desktop.qt.wording.connection_text import ProblemTracker
-from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
+from helios_desktop.qt.wording.event_text import incident_symbol, ongoing_colour
 
 _COMMITS: Final = SeriesKey("commit_rate", "", "value")
 _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
@@ -92,7 +92,7 @@ class ClusterSummary(NamedTuple):
         return ". ".join(filter(None, parts))
 
 
-class AllClusters(QWidget):
+class AllClustersPage(QWidget):
     """A page with a card for each open cluster."""
 
     chosen = Signal(object)
@@ -230,7 +230,7 @@ class IncidentButton(RowButton):
         opened = self._entry.opened
         incident = self._entry.incident
         symbol = incident_symbol(incident)
-        self._symbol.display(symbol, lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary)
+        self._symbol.display(symbol, ongoing_colour(symbol, theme) if row.is_open else theme.text_tertiary)
 
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
@@ -291,7 +291,7 @@ class ClusterCard(RowButton):
         dimensions = dimensions_for(self.window().width())
         headline = summary.headline
         band = theme.band(summary.level)
-        room = self.width() - 2 * OUTDENT
+        available_px = self.width() - 2 * OUTDENT
 
         self.setAccessibleName(summary.text)
         show_tip(self, "\n".join(card.node for card in summary.nodes))
@@ -301,7 +301,7 @@ class ClusterCard(RowButton):
         self.badge.show_text(summary.environment, fill, band.text)
         self._domain.display(self._opened.names.label, dimensions.body)
 
-        px = fitting_size(headline.text + headline.duration, room - 12, 28, 22, 17, weight=MEDIUM)
+        px = fitting_size(headline.text + headline.duration, available_px - 12, 28, 22, 17, weight=MEDIUM)
         self._title.display(headline.text, px)
         self._duration.display(headline.duration, px)
         show_font(self._sentence, dimensions.title)
@@ -313,7 +313,9 @@ class ClusterCard(RowButton):
         for card, row in zip(summary.nodes, self._nodes, strict=True):
             colour = band.emphasis if summary.level is Health.CRITICAL else theme.role_colour(card.role)
             row.symbol.display(card.symbol, colour)
-            row.name.display(fit_name(self._opened.names, card.node, dimensions.body, room / 2), dimensions.body)
+            row.name.display(
+                fit_name(self._opened.names, card.node, dimensions.body, available_px / 2), dimensions.body
+            )
             row.state.display(card.state, dimensions.body)
             row.brief.display(card.brief, dimensions.body)
         self.update()
@@ -388,7 +390,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
         problems: The cluster's problem tracker, updated in place. Pass the same instance on every call.
         view: Used only for the time format.
     """
-    level, _status = state_of(opened)
+    level, _status = cluster_status(opened)
     source = opened.monitor
     if source is None:
         headline = Headline("Not connected", "", opened.message or "Connecting…")

@@ -32,9 +32,9 @@ from helios_desktop.qt.window.gateway_field import GatewayField
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
     ProblemTracker,
-    needs_sign_in,
     observer_title,
     phase_text,
+    requires_login,
     set_aside_text,
 )
 
@@ -48,7 +48,7 @@ class Banner(QFrame):
     """A row that shows one error, connection problem or confirmation, with buttons for the next step.
 
     The banner is hidden if there is nothing to report, or if the header already shows the problem. Its text is stable
-    across connection attempts. The owner must connect the buttons `reconnect`, `sign_in`, `edit` and `save_as_new`.
+    across connection attempts. The owner must connect the buttons `reconnect`, `log_in`, `edit` and `save_as_new`.
     """
 
     gateways_changed = Signal(str, str)
@@ -71,14 +71,14 @@ class Banner(QFrame):
         self._known_gateways: tuple[Address, ...] = ()
         self._guesses: dict[str, str] = {}
         self._dismissed_guesses: set[tuple[str, str]] = set()
-        self._dismissed_doubts: list[Event] = []
-        self._signed_out: list[OpenCluster] = []
+        self._dismissed_identity_warnings: list[Event] = []
+        self._logged_out: list[OpenCluster] = []
 
         self._symbol = QLabel()
         self.label = QLabel()
         self.countdown = QLabel()
         self.reconnect = ToolButton("Reconnect now", kind="filled")
-        self.sign_in = ToolButton("Log in", kind="filled")
+        self.log_in = ToolButton("Log in", kind="filled")
         self.edit = ToolButton("Edit connection…", kind="filled")
         self.go_to = ToolButton("Show", kind="filled")
         self.addresses = GatewayField()
@@ -90,7 +90,7 @@ class Banner(QFrame):
         self.dismiss = ToolButton("Dismiss", kind="filled")
         self._buttons = (
             self.reconnect,
-            self.sign_in,
+            self.log_in,
             self.go_to,
             self.add,
             self.drop,
@@ -129,11 +129,11 @@ class Banner(QFrame):
         Args:
             clusters: All open clusters. The current cluster is ignored.
         """
-        signed_out = [
-            other for other in clusters if other is not self._view.navigator.cluster and _is_signed_out(other)
+        logged_out = [
+            other for other in clusters if other is not self._view.navigator.cluster and _is_logged_out(other)
         ]
-        if signed_out != self._signed_out:
-            self._signed_out = signed_out
+        if logged_out != self._logged_out:
+            self._logged_out = logged_out
             self.refresh()
 
     def reset_problems(self) -> None:
@@ -198,7 +198,7 @@ class Banner(QFrame):
             self.hide()
         elif self._remark and problem is None:
             self._show(Health.UNKNOWN, self._remark, "", self.dismiss, symbol="document")
-        elif problem is not None and needs_sign_in(problem.observer):
+        elif problem is not None and requires_login(problem.observer):
             self._show_problem(problem)
         elif source is not None and recording is not None and recording.problem:
             folder = "" if source.recording_path is None else source.recording_path.parent
@@ -209,8 +209,8 @@ class Banner(QFrame):
             self._show(Health.CRITICAL, what, f"Monitoring continues. {step}")
         elif problem is not None:
             self._show_problem(problem)
-        elif self._signed_out:
-            names = names_text([other.shown_config.name for other in self._signed_out])
+        elif self._logged_out:
+            names = names_text([other.shown_config.name for other in self._logged_out])
             self._show(Health.DEGRADED, f"Not monitored until you log in: {names}.", "", self.go_to)
         elif monitor is None or not self._show_offer(monitor):
             self.hide()
@@ -233,19 +233,19 @@ class Banner(QFrame):
             return None
 
         member = view.latest_health.members.get(problem.observer.node or "")
-        is_in_header = member is not None and member.is_lost and not needs_sign_in(problem.observer)
+        is_in_header = member is not None and member.is_lost and not requires_login(problem.observer)
         return None if is_in_header else problem
 
     def _show_problem(self, problem: ConnectionProblem) -> None:
         connection = problem.observer.connection
-        needs_login = needs_sign_in(problem.observer)
+        needs_login = requires_login(problem.observer)
         # Retrying is pointless while the connection is live or logins are rate-limited.
         can_retry = connection.phase is not Phase.LIVE and connection.cause is not Cause.TOO_MANY_LOGINS
         buttons = []
         if can_retry and not needs_login:
             buttons.append(self.reconnect)
         if needs_login or connection.phase is Phase.REJECTED:
-            buttons.append(self.sign_in)
+            buttons.append(self.log_in)
         if self._view.demo is None:
             buttons.append(self.edit)
 
@@ -255,15 +255,17 @@ class Banner(QFrame):
 
     def _show_offer(self, monitor: Monitor) -> bool:
         """Show the first applicable suggestion, and return whether one was shown."""
-        return self._show_doubt(monitor) or self._ask_for_gateways(monitor) or self._offer_to_drop(monitor)
+        return self._warn_of_other_cluster(monitor) or self._ask_for_gateways(monitor) or self._offer_to_drop(monitor)
 
-    def _show_doubt(self, monitor: Monitor) -> bool:
+    def _warn_of_other_cluster(self, monitor: Monitor) -> bool:
         """Warn if this may be a different cluster and offer to save it separately. Return True if shown."""
-        doubt = monitor.doubt
-        if doubt is None or doubt in self._dismissed_doubts:
+        identity_warning = monitor.identity_warning
+        if identity_warning is None or identity_warning in self._dismissed_identity_warnings:
             return False
         step = "It is recorded in the same history."
-        self._show(Health.DEGRADED, as_sentence(summary(doubt)), step, self.save_as_new, self.edit, self.dismiss)
+        self._show(
+            Health.DEGRADED, as_sentence(summary(identity_warning)), step, self.save_as_new, self.edit, self.dismiss
+        )
         return True
 
     def _offer_to_drop(self, monitor: Monitor) -> bool:
@@ -306,8 +308,8 @@ class Banner(QFrame):
 
         noun = "gateways" if len(guesses) > 1 else "gateway"
         step = self._view.names.shorten(f"Add the {noun} of {names_text(list(guesses))}:")
-        watched_nodes = [node for node in state.last_known_members if node not in guesses]
-        cause = f"You see only {names_text(watched_nodes)}." if watched_nodes else "You see none of the members."
+        monitored_nodes = [node for node in state.last_known_members if node not in guesses]
+        cause = f"You see only {names_text(monitored_nodes)}." if monitored_nodes else "You see none of the members."
         buttons = (self.add, self.dismiss) if can_dismiss else (self.add,)
         self._show(Health.UNKNOWN, cause, step, self.edit, *buttons)
         return True
@@ -362,8 +364,8 @@ class Banner(QFrame):
         if not self.drop.isHidden():
             self._dismissed_gateways.add(self._offered_gateway)
         monitor = self._view.live
-        if not self.save_as_new.isHidden() and monitor is not None and monitor.doubt:
-            self._dismissed_doubts.append(monitor.doubt)
+        if not self.save_as_new.isHidden() and monitor is not None and monitor.identity_warning:
+            self._dismissed_identity_warnings.append(monitor.identity_warning)
         if not self._error:
             self._remark = ""
         self._error = ""
@@ -376,7 +378,7 @@ class Banner(QFrame):
         self.label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
         self.label.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
 
-        self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
+        self.go_to.clicked.connect(lambda: self._view.navigator.show(self._logged_out[0]))
         for signal in (self.addresses.returnPressed, self.add.clicked):
             signal.connect(lambda: self.gateways_changed.emit(self.addresses.text(), ""))
         self.drop.clicked.connect(lambda: self.gateways_changed.emit("", self._offered_gateway))
@@ -392,11 +394,11 @@ class Banner(QFrame):
         self.hide()
 
 
-def _is_signed_out(cluster: OpenCluster) -> bool:
+def _is_logged_out(cluster: OpenCluster) -> bool:
     observers = () if cluster.monitor is None else cluster.monitor.state.active_observers
-    if not any(map(needs_sign_in, observers)):
+    if not any(map(requires_login, observers)):
         return False
-    return all(needs_sign_in(observer) for observer in observers if observer.connection.phase in RECEIVING)
+    return all(requires_login(observer) for observer in observers if observer.connection.phase in RECEIVING)
 
 
 def _details(problem: ConnectionProblem, now_ns: int) -> str:

@@ -23,7 +23,7 @@ class IncidentController:
         self._view = view
         self._side = side
         self._charts = charts
-        self._refreshed: object = None
+        self._refresh_key: object = None
         view.navigator.navigation_changed.connect(self._update)
         view.time_changed.connect(self._update)
         view.navigator.incident_opened.connect(self._zoom)
@@ -32,9 +32,9 @@ class IncidentController:
     def refresh(self) -> None:
         """Update the description of an ongoing incident, once per second or if the headline changes."""
         view = self._view
-        seen = self._side.is_open("why") and (view.end_ns // NS, view.health.headline, len(view.elections))
-        if seen != self._refreshed:
-            self._refreshed = seen
+        refresh_key = self._side.is_open("why") and (view.end_ns // NS, view.health.headline, len(view.elections))
+        if refresh_key != self._refresh_key:
+            self._refresh_key = refresh_key
             self._update()
 
     def _zoom(self) -> None:

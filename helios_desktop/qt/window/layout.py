@@ -22,7 +22,7 @@ from helios_desktop.qt.style.dimensions import Dimensions, scaled
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
 
 SIZE: Final = (1280, 800)
-MINIMUM: Final = (640, 480)
+MINIMUM_SIZE: Final = (640, 480)
 MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
@@ -68,7 +68,7 @@ def graphs_px(graphs: int, graph: int) -> int:
     return AXIS_PX + graphs * (graph + GAP_PX + scaled(TITLE_PX))
 
 
-def _least_px(graphs: int) -> int:
+def _min_plot_px(graphs: int) -> int:
     return MIN_GRAPH_PX if graphs == 1 else _average_px(graphs, OTHER_GRAPH_PX)
 
 
@@ -76,18 +76,18 @@ def _average_px(graphs: int, other_px: int) -> int:
     return math.ceil((FIRST_GRAPH_PX + (graphs - 1) * other_px) / graphs)
 
 
-def fit_graphs(room: int, wanted: int) -> Heights:
+def fit_graphs(available_px: int, wanted: int) -> Heights:
     """Return how many graphs fit, and the height per plot that fills the space. Both are 0 if no graph fits.
 
     Args:
-        room: The height in pixels for the plots, their titles and the time axis.
+        available_px: The height in pixels for the plots, their titles and the time axis.
         wanted: The maximum number of graphs. A single plot needs at least `MIN_GRAPH_PX`.
     """
-    graphs = next((count for count in range(wanted, 0, -1) if graphs_px(count, _least_px(count)) <= room), 0)
-    return Heights(graphs, (room - graphs_px(graphs, 0)) // graphs if graphs else 0)
+    graphs = next((count for count in range(wanted, 0, -1) if graphs_px(count, _min_plot_px(count)) <= available_px), 0)
+    return Heights(graphs, (available_px - graphs_px(graphs, 0)) // graphs if graphs else 0)
 
 
-def lanes_room(height: int, dimensions: Dimensions | None = None) -> int:
+def max_lanes_height(height: int, dimensions: Dimensions | None = None) -> int:
     """Return the height left for the node lanes after reserving space for the latency graph and one other graph.
 
     Args:
@@ -96,27 +96,28 @@ def lanes_room(height: int, dimensions: Dimensions | None = None) -> int:
     """
     if dimensions is not None:
         height -= _chips_px(dimensions) + _ROWS_BELOW_LANES * dimensions.row
-    return height - graphs_px(2, _least_px(2))
+    return height - graphs_px(2, _min_plot_px(2))
 
 
 def _chips_px(dimensions: Dimensions) -> int:
     return dimensions.row + 6
 
 
-def share_height(room: int, graphs: int, dimensions: Dimensions) -> Heights:
+def share_height(available_px: int, graphs: int, dimensions: Dimensions) -> Heights:
     """Return the default number and height of graphs, leaving space for a few timeline rows.
 
     Args:
-        room: The height below the lanes for graphs and timeline together, in pixels.
+        available_px: The height below the lanes for graphs and timeline together, in pixels.
         graphs: The requested number of graphs. The result may have fewer, or none.
         dimensions: Supplies the height of a timeline row.
     """
-    room -= _chips_px(dimensions)
-    graphs = fit_graphs(room - MIN_ROWS * dimensions.row, graphs).graphs
+    available_px -= _chips_px(dimensions)
+    graphs = fit_graphs(available_px - MIN_ROWS * dimensions.row, graphs).graphs
     if not graphs:
         return Heights(0, 0)
     most, good, wanted = (
-        (room - rows * dimensions.row - graphs_px(graphs, 0)) // graphs for rows in (MIN_ROWS, GOOD_ROWS, WANTED_ROWS)
+        (available_px - rows * dimensions.row - graphs_px(graphs, 0)) // graphs
+        for rows in (MIN_ROWS, GOOD_ROWS, WANTED_ROWS)
     )
     least = min(most, _average_px(graphs, OTHER_GRAPH_PX))
     return Heights(graphs, max(least, min(good, _average_px(graphs, MIN_GRAPH_PX)), wanted))
@@ -127,19 +128,19 @@ def extra_spacing(height: int) -> int:
     return _SPACING_PX if height >= scaled(_SPACING_FROM_PX) else 0
 
 
-def default_graphs_px(room: int, dimensions: Dimensions) -> int:
+def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
     """Return the part of the available height that is allocated to graphs by default.
 
     The result is independent of the graph count, so that adding a graph does not move the metric list.
     """
-    return graphs_px(*share_height(room, DEFAULT_GRAPH_COUNT, dimensions))
+    return graphs_px(*share_height(available_px, DEFAULT_GRAPH_COUNT, dimensions))
 
 
-def default_heights(room: int, wanted: int, dimensions: Dimensions) -> Heights:
+def default_heights(available_px: int, wanted: int, dimensions: Dimensions) -> Heights:
     """Fit up to `wanted` graphs into `default_graphs_px`. The first plot may shrink to make room for one more graph."""
-    total_px = default_graphs_px(room, dimensions)
+    total_px = default_graphs_px(available_px, dimensions)
     heights = fit_graphs(total_px, wanted)
-    min_graphs = share_height(room, min(wanted, DEFAULT_GRAPH_COUNT + 1), dimensions).graphs
+    min_graphs = share_height(available_px, min(wanted, DEFAULT_GRAPH_COUNT + 1), dimensions).graphs
     if heights.graphs >= min_graphs:
         return heights
     return Heights(min_graphs, (total_px - graphs_px(min_graphs, 0)) // min_graphs)

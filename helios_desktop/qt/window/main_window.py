@@ -21,7 +21,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusterError
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.sources.address_parser import LinkError, address_in
+from helios_desktop.core.sources.address_parser import LinkError, parse_link
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt import pages
 from helios_desktop.qt.alerts.alerting import ClusterAlert
@@ -39,9 +39,9 @@ from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.dialogs import dropped_files
 from helios_desktop.qt.widgets.layouts import vbox
 from helios_desktop.qt.window.actions import action_context, window_actions
-from helios_desktop.qt.window.all_clusters import AllClusters
+from helios_desktop.qt.window.all_clusters import AllClustersPage
 from helios_desktop.qt.window.appearance import Appearance
-from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
+from helios_desktop.qt.window.layout import MINIMUM_SIZE, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.mute_controller import MuteController
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_controller import StartController
@@ -101,7 +101,7 @@ class MainWindow(QMainWindow):
             list_saved_clusters=self._list_saved_clusters,
         )
         self.start_page = self._start_controller.page
-        self.all_clusters = AllClusters(self.view, host)
+        self.all_clusters = AllClustersPage(self.view, host)
         self.panels = Panels(self.view, settings, self._tasks)
         self._header = self.panels.header
         self._banner = self.panels.banner
@@ -201,12 +201,12 @@ class MainWindow(QMainWindow):
         else:
             self.panels.seek(number)
 
-    def sign_in(self, config: ClusterConfig) -> None:
+    def log_in(self, config: ClusterConfig) -> None:
         """Prompt for a cluster's credentials in the Connect dialog, then connect. Does not block.
 
         A Connect dialog that is already open is cancelled.
         """
-        self._connect_controller.sign_in_now(config)
+        self._connect_controller.log_in_now(config)
 
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
         """Connect to a cluster's unapproved hosts and `new_addresses` if the user agrees. Does not block."""
@@ -218,7 +218,7 @@ class MainWindow(QMainWindow):
         An invalid link is reported in the banner instead of raising an exception.
         """
         try:
-            self._connect_controller.ask_about(address_in(link))
+            self._connect_controller.ask_about(parse_link(link))
         except LinkError as error:
             self.show_error(str(error))
 
@@ -393,7 +393,7 @@ class MainWindow(QMainWindow):
         central.setAccessibleName("Overview")
         central.setLayout(vbox(self._header, self.pages, self._banner, grows=self.pages))
         self.setCentralWidget(central)
-        self.setMinimumSize(*MINIMUM)
+        self.setMinimumSize(*MINIMUM_SIZE)
 
     def _connect_signals(self) -> None:
         self.appearance.changed.connect(self._apply_appearance)
@@ -410,7 +410,7 @@ class MainWindow(QMainWindow):
 
         for row in (self._header, self._banner):
             row.reconnect.clicked.connect(self._connect_controller.reconnect)
-            row.sign_in.clicked.connect(self._connect_controller.sign_in_again)
+            row.log_in.clicked.connect(self._connect_controller.log_in_again)
             row.edit.clicked.connect(self._connect_controller.edit_shown)
         self._banner.save_as_new.clicked.connect(self._connect_controller.save_as_new)
         self._banner.gateways_changed.connect(self._connect_controller.change_gateways)

@@ -51,7 +51,7 @@ from helios_desktop.qt.window.layout import (
     fit_graphs,
     graph_list_width,
     graphs_px,
-    lanes_room,
+    max_lanes_height,
 )
 from helios_desktop.qt.window.recording_summary import Peak, peak_of, summarize
 from helios_desktop.qt.window.side_panel import SidePanel
@@ -95,7 +95,7 @@ class Panels(QWidget):
         self.why = IncidentDetails(view, tasks, partial(offered_graphs, self.charts))
         self.graph_actions = GraphActions(self.charts)
         self.timeline = TimelinePanel(
-            view, tasks, lambda: self.charts.range.chosen_length_s, lambda: self.charts.known_s
+            view, tasks, lambda: self.charts.range.chosen_length_s, lambda: self.charts.data_range_s
         )
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.read, self.timeline.incidents)
@@ -156,7 +156,7 @@ class Panels(QWidget):
     def time_entries(self, query: str) -> Iterator[PaletteEntry]:
         """Yield the palette entry that jumps to the time in `query`, if a cluster or recording is open."""
         if self._view.source is not None:
-            data_ns = int(self.charts.known_s[0]) * NS, self._view.end_ns
+            data_ns = int(self.charts.data_range_s[0]) * NS, self._view.end_ns
             yield from time_entries(query, data_ns, self.charts.pin_at, self._view.times)
 
     def show_alert_counts(self, *, unseen: int, elsewhere: int) -> None:
@@ -255,7 +255,7 @@ class Panels(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Recompute the layout for the new size."""
         super().resizeEvent(event)
-        self._share_height()
+        self._update_layout()
 
     @property
     def in_order(self) -> tuple[QWidget, ...]:
@@ -283,25 +283,25 @@ class Panels(QWidget):
         if is_enlarged != before.is_timeline_enlarged:
             self._graphs_pane.setHidden(is_enlarged)
             self.splitter.refresh()  # lay out the handle before dividing the remaining space
-            self._share_height()
+            self._update_layout()
 
     def reset_layout(self) -> None:
         """Reset the splitter positions and restore any enlarged panel to its normal size."""
         self._view.navigator.enlarge(None)
         self._settings.remove(_SPLIT)
-        self.side.forget_width()
-        self._share_height()
+        self.side.reset_width()
+        self._update_layout()
 
     @property
     def _split_setting(self) -> str:
         return f"{_SPLIT}/{self.splitter.orientation().name}"
 
-    def _keep_split(self) -> None:
+    def _save_split(self) -> None:
         sizes = self.splitter.sizes()
         self._settings.setValue(self._split_setting, sizes[self.splitter.indexOf(self._graphs_pane)] / sum(sizes))
-        self._share_height()
+        self._update_layout()
 
-    def _share_height(self) -> None:
+    def _update_layout(self) -> None:
         width = self.window().width()
         dimensions = dimensions_for(width)
         self.side.fit_to_window(width)
@@ -320,16 +320,20 @@ class Panels(QWidget):
         height = self.splitter.height() - self.splitter.handle(1).sizeHint().height()
 
         if is_wide:
-            self.charts.lanes_room_px = lanes_room(height)
+            self.charts.max_lanes_px = max_lanes_height(height)
             graph_heights = fit_graphs(height - self.charts.lanes_px, graph_count)
             right_px = round(self.splitter.width() * (share if was_dragged else 2 / 3))
             self.splitter.setSizes([self.splitter.width() - right_px, right_px])
         else:
             # The banner takes its space from the bottom of the timeline, so that nothing else moves.
-            notice_px = self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
-            full_height = height + notice_px
-            room_px = lanes_room(round(share * full_height)) if was_dragged else lanes_room(full_height, dimensions)
-            self.charts.lanes_room_px = room_px
+            banner_px = self.window().rect().bottom() - self.mapTo(self.window(), self.rect().bottomLeft()).y()
+            full_height = height + banner_px
+            lanes_limit_px = (
+                max_lanes_height(round(share * full_height))
+                if was_dragged
+                else max_lanes_height(full_height, dimensions)
+            )
+            self.charts.max_lanes_px = lanes_limit_px
             lanes_px = self.charts.lanes_px
 
             graph_heights = default_heights(full_height - lanes_px, graph_count, dimensions)
@@ -350,9 +354,9 @@ class Panels(QWidget):
         selection = self.charts.selection
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None
         has_metrics = is_off or bool(selection.graphs.keys() - selection.standard)
-        has_room = self._is_wide or self.side.isHidden()
+        has_space = self._is_wide or self.side.isHidden()
         shows_graphs = not self._view.nav_state.is_timeline_enlarged
-        list_px = graph_list_width(width) if shows_graphs and has_room and has_metrics else 0
+        list_px = graph_list_width(width) if shows_graphs and has_space and has_metrics else 0
 
         self.graph_list.pane.setVisible(list_px > 0)
         self.timeline.header.more_graphs.setVisible(shows_graphs and not list_px)
@@ -370,7 +374,7 @@ class Panels(QWidget):
         else:
             has_changed = event.type() in (QEvent.Type.ShowToParent, QEvent.Type.HideToParent)
         if has_changed:
-            self._share_height()
+            self._update_layout()
         return False
 
     def _leave_cluster(self) -> None:
@@ -408,7 +412,7 @@ class Panels(QWidget):
 
         self.side.installEventFilter(self)
         self.splitter.installEventFilter(self)
-        self.splitter.splitterMoved.connect(self._keep_split)
+        self.splitter.splitterMoved.connect(self._save_split)
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
 
         self.why.graph_chosen.connect(partial(toggle_in_view, self.charts))
@@ -427,7 +431,7 @@ class Panels(QWidget):
             signal.connect(lambda: range_menu.show_range(view.times, view.present_ns))
         range_menu.show_range(view.times, view.present_ns)
 
-        self.charts.heights_changed.connect(self._share_height)
+        self.charts.heights_changed.connect(self._update_layout)
         self.charts.labels.sample_opened.connect(self._open_sample)
         self.timeline.page_changed.connect(
             lambda: self.charts.show_rows(self.timeline.page.notes, self.timeline.page.periods)

@@ -9,13 +9,13 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text
 from helios_desktop.core.model.incident import NOTICEABLE_S, Certainty, Incident
 from helios_desktop.core.model.text_utils import as_sentence, capitalized, names_text
-from helios_desktop.core.timeline.historical_health import doubts
+from helios_desktop.core.timeline.historical_health import health_caveats
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.timeline.loader import Page
 from helios_desktop.qt.widgets.heading import Headline
 from helios_protocol.timestamps import NS
 
-_SPIKE: Final = 10
+_SPIKE_RATIO: Final = 10
 """Minimum ratio of the peak to the typical value that counts as a spike."""
 _HINT: Final = "The cards show the end; click a graph for another time."
 
@@ -40,7 +40,7 @@ def peak_of(graph: GraphRow) -> Peak:
         return Peak()
     what = "Latency" if graph.definition.key == LATENCY else graph.definition.title
     return Peak(
-        f"{what} peaked at {graph.definition.value_text(row.peak)}", row.peak >= _SPIKE * (row.usual or row.peak)
+        f"{what} peaked at {graph.definition.value_text(row.peak)}", row.peak >= _SPIKE_RATIO * (row.usual or row.peak)
     )
 
 
@@ -64,7 +64,7 @@ def summarize(counts: Mapping[RowKind, int], page: Page, peak: Peak, length_ns: 
     }
     count_texts = [count_text(counts[kind], noun) for kind, noun in nouns.items() if counts.get(kind)]
     totals = names_text(count_texts) if count_texts else ""
-    notable_facts = [*doubts(page.periods), peak.text if peak.is_spike else "", totals]
+    notable_facts = [*health_caveats(page.periods), peak.text if peak.is_spike else "", totals]
     worst = _worst(page.incidents)
     text = worst.headline or next(filter(None, notable_facts), "No incident was recorded")
 
@@ -97,9 +97,9 @@ def _worst(incidents: Sequence[Incident]) -> _WorstIncident:
 
     times = "once" if len(outages) == 1 else count_text(len(outages), "time")
     # The total is only as certain as the least certain outage.
-    doubtful = max(outages, key=lambda outage: list(Certainty).index(outage.certainty))
+    least_certain = max(outages, key=lambda outage: list(Certainty).index(outage.certainty))
     return _WorstIncident(
-        headline=f"{capitalized(doubtful.past_effect, *doubtful.observed)} {times}",
+        headline=f"{capitalized(least_certain.past_effect, *least_certain.observed)} {times}",
         outage_length=f"for at least {duration_text(total_ns)}, ",
         title=title,
     )

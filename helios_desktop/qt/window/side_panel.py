@@ -20,7 +20,7 @@ Page = DetailsPage | DemoPanel
 MIN_PX: Final = 296
 _MAX_SHARE: Final = 0.6
 """Maximum panel width as a fraction of the window width."""
-_BESIDE_PX: Final = 560
+_MIN_CONTENT_PX: Final = 560
 """Minimum width of the main content. If the window is too narrow for both, the panel replaces the content."""
 _SETTING: Final = "inspector/width"
 
@@ -85,33 +85,33 @@ class SidePanel(QFrame):
 
     def fit_to_window(self, width: int) -> None:
         """Resize the panel to the user's preferred width, clamped to fit a window of `width` pixels."""
-        most = min(width - _BESIDE_PX, round(width * _MAX_SHARE))
-        self._beside.setHidden(most < MIN_PX and not self.isHidden())
-        self.setMaximumWidth(width if most < MIN_PX else most)
+        max_px = min(width - _MIN_CONTENT_PX, round(width * _MAX_SHARE))
+        self._beside.setHidden(max_px < MIN_PX and not self.isHidden())
+        self.setMaximumWidth(width if max_px < MIN_PX else max_px)
         default = min(dimensions_for(width).inspector, max(width // 3, self.minimumSizeHint().width()))
         chosen = int(str(self._settings.value(_SETTING, default, int)))
         wanted = scaled(MIN_PX) if isinstance(self._stack.currentWidget(), DemoPanel) else chosen
-        own = max(MIN_PX, min(wanted, most))
+        panel_px = max(MIN_PX, min(wanted, max_px))
         self.splitter.refresh()  # shows the handle now, so that the graphs are resized only once
-        self.splitter.setSizes([width - own - self.splitter.handleWidth(), own])
+        self.splitter.setSizes([width - panel_px - self.splitter.handleWidth(), panel_px])
 
     def hideEvent(self, event: QHideEvent) -> None:
         """Restore the main content if the panel had replaced it."""
         super().hideEvent(event)
         self.fit_to_window(self.window().width())
 
-    def forget_width(self) -> None:
+    def reset_width(self) -> None:
         """Clear the saved panel width."""
         self._settings.remove(_SETTING)
 
-    def _keep_width(self) -> None:
+    def _save_width(self) -> None:
         if not self.is_open("demo"):
             self._settings.setValue(_SETTING, self.width())
 
     def _build(self) -> None:
         self.setProperty("kind", "side")
         self.setMinimumWidth(MIN_PX)
-        self._beside.setMinimumWidth(_BESIDE_PX - self.splitter.handleWidth())
+        self._beside.setMinimumWidth(_MIN_CONTENT_PX - self.splitter.handleWidth())
         self.setAccessibleName("Details")
         self.close_.setAccessibleName("Close")
         self.close_.clicked.connect(lambda: self._navigator.open_page(None))
@@ -121,4 +121,4 @@ class SidePanel(QFrame):
         self.splitter.addWidget(self._beside)
         self.splitter.addWidget(self)
         self.splitter.setStretchFactor(0, 1)
-        self.splitter.splitterMoved.connect(self._keep_width)
+        self.splitter.splitterMoved.connect(self._save_width)

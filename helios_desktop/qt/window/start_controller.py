@@ -23,7 +23,7 @@ from helios_desktop.qt.clusters.start_page_rows import add_recording
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.help_dialogs import GUIDE, TUTORIAL, open_docs
 from helios_desktop.qt.connect.connect_controller import ConnectController
-from helios_desktop.qt.pages import File
+from helios_desktop.qt.pages import RecordingView
 from helios_desktop.qt.playback.playback_controller import PlaybackController
 from helios_desktop.qt.settings.settings_controller import SettingsController
 from helios_desktop.qt.view_context import ViewContext
@@ -105,7 +105,7 @@ class StartController:
     def _list_source(self) -> None:
         shown = self._view.navigator.shown
         monitor = self._view.live
-        if isinstance(shown, File):
+        if isinstance(shown, RecordingView):
             self.add_recording(shown.path)
         elif self._view.demo is not None and monitor is not None and monitor.recording_path is not None:
             self.add_recording(monitor.recording_path)  # each demo run is a new cluster
@@ -138,7 +138,7 @@ class StartController:
         await self._trash.remove(saved_cluster)
         if (cluster := find_saved(self._host.opened, saved_cluster.id)) is not None:
             # Clear the options that apply only to the first connection.
-            config = dataclasses.replace(cluster.config, begins_history=False, past=None)
+            config = dataclasses.replace(cluster.config, begins_history=False, seed_history=None)
             self._closed_configs[saved_cluster.id] = config
             await self._host.close(cluster)
 

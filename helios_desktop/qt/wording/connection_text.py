@@ -49,7 +49,7 @@ def gateways_text(saved_cluster: SavedCluster) -> str:
         return f"{first} + {len(others)}"
 
 
-_NEED_SIGN_IN: Final = frozenset(
+_LOGIN_REQUIRED_CAUSES: Final = frozenset(
     {Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.LOGIN_EXPIRED, Cause.REVOKED, Cause.REST_REFUSED}
 )
 
@@ -59,7 +59,7 @@ class ConnectionText(Struct, frozen=True, gc=False):
 
     Attributes:
         level: The severity of the worst connection's state.
-        text: The worst connection's status text, such as `Live`.
+        text: The worst connection's status text, such as `LiveView`.
         worst: The worst connection, or None if there are no connections.
         live: The number of connections that are live without a problem.
         total: The number of `ClusterState.active_observers`.
@@ -142,10 +142,10 @@ def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
             return Cause.NONE
 
 
-def needs_sign_in(observer: ObserverState) -> bool:
+def requires_login(observer: ObserverState) -> bool:
     """Return whether the connection has failed in a way that another password or token would probably fix."""
     connection = observer.connection
-    return connection.cause in _NEED_SIGN_IN and connection.diagnosis is not Diagnosis.NEW_TOKEN_REFUSED
+    return connection.cause in _LOGIN_REQUIRED_CAUSES and connection.diagnosis is not Diagnosis.NEW_TOKEN_REFUSED
 
 
 def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
@@ -405,7 +405,7 @@ class ProblemTracker:
         return Failure(cause, detail, diagnosis=observer.connection.diagnosis)
 
 
-def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
+def display_level(state: ClusterState, health: ClusterHealth) -> Health:
     """Return the health level used to colour a cluster in the GUI.
 
     Unknown health is shown as a problem if all connections are failing, but not if the monitor sees only part of the
@@ -433,10 +433,10 @@ def shown_level(state: ClusterState, health: ClusterHealth) -> Health:
 def warning_text(state: ClusterState, now_ns: int) -> str:
     """Return a warning about any ongoing latency spike and the latest server error, or "" if there is neither."""
     observers = state.active_observers
-    rises = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
+    spikes = [level.rise for observer in observers for level in observer.latency_levels.values() if level.rise]
     if any(incident.topic == HEALTH for incident in state.open_incidents):
-        rises = [rise for rise in rises if not rise.peer]  # the fault takes precedence, as in the timeline
-    sentences = [f"{rises[0].summary('')}."] if rises else []
+        spikes = [rise for rise in spikes if not rise.peer]  # the fault takes precedence, as in the timeline
+    sentences = [f"{spikes[0].summary('')}."] if spikes else []
 
     lost_nodes = {node for node, member in state.health.members.items() if member.is_lost}  # their cards show the error
     errors = []

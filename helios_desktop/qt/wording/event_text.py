@@ -29,7 +29,7 @@ def incident_symbol(incident: Incident) -> str:
     return "cross" if incident.severity is Severity.CRITICAL or has_lost_votes else "warning"
 
 
-def lasting_colour(symbol: str, theme: Theme) -> QColor:
+def ongoing_colour(symbol: str, theme: Theme) -> QColor:
     """Return the colour of an ongoing incident. `symbol` is the result of `incident_symbol`."""
     return {"cross": theme.critical, "warning": theme.warning}.get(symbol, theme.text_secondary)
 

@@ -103,7 +103,7 @@ def read_config(
             # Not strict, because environment variables are strings.
             value = setting.of(msgspec.convert({path[0]: {path[1]: argument.value}}, Config, strict=False))
         except msgspec.ValidationError:
-            raise ConfigError(f"{argument.name} must be {setting.wanted}.") from None
+            raise ConfigError(f"{argument.name} must be {setting.valid_values}.") from None
         config = with_value(config, path, value)
         overrides[path] = argument.name
     return LoadedConfig(config, file, text, overrides)

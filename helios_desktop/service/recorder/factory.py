@@ -16,9 +16,9 @@ from helios_desktop.service.config.schema import ClusterSettings, Config
 from helios_desktop.service.recorder.health import RecorderHealth
 from helios_desktop.service.recorder.heartbeat import send_heartbeats
 from helios_desktop.service.recorder.isolation import isolate_blocking_calls
-from helios_desktop.service.recorder.nats.connection_config import NatsConfig, find_access
+from helios_desktop.service.recorder.nats.connection_config import NatsConfig, resolve_nats_config
 from helios_desktop.service.recorder.observed_cluster import ObservedCluster, reload_alert_settings
-from helios_desktop.service.recorder.overload import Overload
+from helios_desktop.service.recorder.overload import OverloadController
 from helios_gateway.gateway import SourceError, Workload
 
 
@@ -36,13 +36,13 @@ async def open_recorder(config: Config, environment: Mapping[str, str], access: 
     if not config.cluster.sources:
         return None
     isolate_blocking_calls(asyncio.get_running_loop())
-    overload = Overload()
+    overload = OverloadController()
     address = f"{config.server.host}:{config.server.port}"
     clusters = await open_clusters(config.cluster, environment, access, address=address, throttle=overload.throttle)
     return workload_of(clusters, overload)
 
 
-def workload_of(clusters: Mapping[str, ObservedCluster], overload: Overload) -> Workload:
+def workload_of(clusters: Mapping[str, ObservedCluster], overload: OverloadController) -> Workload:
     """Assemble a recorder's `Workload`: clusters, health checks, heartbeat and alert settings reload.
 
     Args:
@@ -117,6 +117,6 @@ async def _find_nats(servers: str, secrets: Secrets) -> NatsConfig:
     if find_spec("nats") is None:
         raise SourceError("nats-py is missing: run pip install '.[nats]' in the project's folder, or leave out --nats")
     try:
-        return await find_access(servers, secrets)
+        return await resolve_nats_config(servers, secrets)
     except ValueError as error:
         raise SourceError(str(error)) from None

@@ -4,8 +4,8 @@ from collections.abc import Container, Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
-from helios_desktop.service.recorder.observed_cluster import ObservedCluster, Watching
-from helios_desktop.service.recorder.overload import OVERLOADED, SLOWED, Overload
+from helios_desktop.service.recorder.observed_cluster import MonitoringChanged, ObservedCluster
+from helios_desktop.service.recorder.overload import OVERLOADED, SLOWED, OverloadController
 from helios_desktop.service.recorder.readiness import Check
 from helios_gateway.backend import Notice
 from helios_gateway.http.health import GatewayHealth
@@ -24,7 +24,7 @@ class RecorderHealth(GatewayHealth):
         overload: Reports whether the recorder is overloaded.
     """
 
-    def __init__(self, clusters: Mapping[str, ObservedCluster], overload: Overload) -> None:
+    def __init__(self, clusters: Mapping[str, ObservedCluster], overload: OverloadController) -> None:
         super().__init__(clusters)
         self._clusters = clusters
         self._overload = overload
@@ -54,15 +54,15 @@ class RecorderHealth(GatewayHealth):
         return is_ready, [*lines, SLOWED] if self._overload.problem == SLOWED else lines
 
     def metrics(self) -> Iterable["Metric"]:
-        """Return the Prometheus gauges for each cluster's health and checks; see `verdict_metrics`."""
-        from helios_desktop.service.recorder.health_metrics import verdict_metrics  # noqa: PLC0415 - slow, and rarely needed
+        """Return the Prometheus gauges for each cluster's health and checks; see `collect_health_metrics`."""
+        from helios_desktop.service.recorder.health_metrics import collect_health_metrics  # noqa: PLC0415 - slow, and rarely needed
 
-        return verdict_metrics({name: cluster.readiness() for name, cluster in self._clusters.items()})
+        return collect_health_metrics({name: cluster.readiness() for name, cluster in self._clusters.items()})
 
     def _on_notice(self, name: str, notice: Notice) -> None:
         # Exclude other recorders' clusters from the per-second checks, since there may be thousands.
         match notice:
-            case Watching(is_watched=True):
+            case MonitoringChanged(is_watched=True):
                 self._watched[name] = self._clusters[name]
-            case Watching():
+            case MonitoringChanged():
                 self._watched.pop(name, None)

@@ -41,7 +41,7 @@ class _Sample(NamedTuple):
     value: int | None
 
 
-def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
+def collect_health_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
     """Yield the recorder and cluster health gauges listed in `DESCRIPTIONS`.
 
     Unknown values and empty metric families are omitted.
@@ -75,8 +75,8 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
     yield _Sample("helios_cluster_term", {}, health.term)
     yield _Sample("helios_cluster_failure_tolerance", {}, health.tolerance)
 
-    lasting = Counter(labels for incident in readiness.incidents for labels in _lasting_causes(incident).items())
-    for (cause, severity), count in lasting.items():
+    ongoing = Counter(labels for incident in readiness.incidents for labels in _ongoing_causes(incident).items())
+    for (cause, severity), count in ongoing.items():
         yield _Sample("helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count)
 
     for member in health.members.values():
@@ -84,7 +84,7 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
         yield from _state_set("helios_member_reachability", member.reachability, member=member.id)
 
 
-def _lasting_causes(incident: Incident) -> dict[str, Severity]:
+def _ongoing_causes(incident: Incident) -> dict[str, Severity]:
     """Map the cause of each ongoing fault to its severity. Brief slowness is capped at NOTICE.
 
     Ended faults are excluded. Incidents stay open until the cluster is stable, so every blip would otherwise alert.

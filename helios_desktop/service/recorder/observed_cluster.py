@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts.alerting import ClusterAlerting, notifying
 from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.cluster.history.series_store import split_samples
-from helios_desktop.core.cluster.ingest.staleness import present_latency
+from helios_desktop.core.cluster.ingest.staleness import current_latency
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, is_state_old, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.setting_reader import ConfigProblem
@@ -98,7 +98,7 @@ def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsF
 
 
 @dataclasses.dataclass(frozen=True, slots=True)
-class Watching(Interruption):
+class MonitoringChanged(Interruption):
     """A notice that this recorder starts (`is_watched`) or stops monitoring a cluster that it shares over NATS.
 
     Until the first such notice, listeners should assume that the cluster is monitored.
@@ -152,7 +152,7 @@ class ObservedCluster:
         self._config = config
         self._overview = Overview(config.name, config.environment)
         self._observations = _ObservationStream(self.checkpoint)
-        self.extras = BackendExtensions(
+        self.extensions = BackendExtensions(
             (OverviewStream(self.overview), self._observations), self.write_recording, infers=True
         )
 
@@ -295,7 +295,7 @@ class ObservedCluster:
         return Status(
             node_id=node,
             state=role.value.capitalize(),
-            term=report.present_term or status.term or 0,
+            term=report.latest_term or status.term or 0,
             commit_index=status.commit_index or 0,
             last_applied=status.applied_index or 0,
             leader=leader or "",
@@ -313,7 +313,7 @@ class ObservedCluster:
             return None
         if not observer.capabilities.reports_latency:
             return measured_latency(observer.report, self._state.now_ns)
-        last_report = present_latency(observer, self._state.now_ns)
+        last_report = current_latency(observer, self._state.now_ns)
         if last_report is None:
             return None
 

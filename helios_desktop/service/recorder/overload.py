@@ -19,7 +19,7 @@ _LATE_S: Final = 0.05
 _VERY_LATE_S: Final = 0.5
 _STEP: Final = 0.25
 """Throttle level increment. One step changes the poll rate by about a sixth."""
-_ROOM: Final = 0.7
+_HEADROOM_CPU_SHARE: Final = 0.7
 """CPU usage, as a fraction of one core, below which there is headroom to lower the throttle by two steps.
 
 Two steps are taken before the first has any effect.
@@ -40,7 +40,7 @@ CAUGHT_UP: Final = "The recorder has caught up, and polls at its usual pace."
 _log = logging.getLogger(__name__)
 
 
-class Overload:
+class OverloadController:
     """Controller that adjusts the polling throttle based on event loop lag. Start it with `run`.
 
     Attributes:
@@ -54,7 +54,7 @@ class Overload:
         self._delays_s: list[float] = []
         self._now_s = 0.0
         self._held_until_s = 0.0
-        self._began_s = 0.0
+        self._started_s = 0.0
         self._cpu_s = 0.0
         self._lowered_s = -math.inf
         self._hold_s = _FIRST_HOLD_S
@@ -83,16 +83,16 @@ class Overload:
             return
 
         delays_s = self._delays_s
-        has_room = self._cpu_s < _ROOM * (self._now_s - self._began_s)
+        has_headroom = self._cpu_s < _HEADROOM_CPU_SHARE * (self._now_s - self._started_s)
         self._delays_s = []
-        self._began_s = self._now_s
+        self._started_s = self._now_s
         self._cpu_s = 0.0
 
         old_problem = self.problem
         if (usual_s := median_low(delays_s)) > _LATE_S:
             self._raise_level(1 if usual_s > _VERY_LATE_S else _STEP)
         elif mean(delays_s) < _LATE_S / 2:
-            self._lower_level(has_room=has_room)
+            self._lower_level(has_headroom=has_headroom)
         if self.problem != old_problem:
             _log.warning(self.problem or CAUGHT_UP)
 
@@ -106,11 +106,11 @@ class Overload:
         self.problem = OVERLOADED if self.throttle.level == MAX_LEVEL else SLOWED
         self.throttle.level = min(self.throttle.level + step, MAX_LEVEL)
 
-    def _lower_level(self, *, has_room: bool) -> None:
+    def _lower_level(self, *, has_headroom: bool) -> None:
         level = self.throttle.level
         # Recover quickly from bursts, such as startup handshakes, which raise the level far more than needed. After a
         # failed attempt, however, low CPU usage is inconclusive: other processes may be the bottleneck.
-        is_quick = has_room and self._hold_s == _FIRST_HOLD_S
+        is_quick = has_headroom and self._hold_s == _FIRST_HOLD_S
         if level and (is_quick or self._now_s >= self._held_until_s):
             self.throttle.level -= 2 * _STEP if is_quick and level > STABLE_LEVELS else _STEP
             self._lowered_s = self._now_s

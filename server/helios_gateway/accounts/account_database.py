@@ -256,7 +256,7 @@ class AccountDatabase:
             self._disconnect()
             self._connection = _connect(self.path)
             # Change permissions only after the file was recognised as an account file.
-            self._keep_private()
+            self._restrict_permissions()
             self._identity = identity
         return self._connection
 
@@ -279,7 +279,7 @@ class AccountDatabase:
         except OSError as error:
             raise AccountFileError(f"cannot create {self.path}: {error.strerror}") from None
 
-    def _keep_private(self) -> None:
+    def _restrict_permissions(self) -> None:
         # In another user's directory, any of these files could be swapped for a link. Leave it to that user's gateway
         # to fix the permissions.
         if IS_WINDOWS or not is_trusted(self.path):

@@ -195,7 +195,7 @@ class AuthService:
             self._metrics.logins[account.name.lower()] += 1
             return account
         self._metrics.logins["ok"] += 1
-        self._make_room()
+        self._evict_if_full()
         return self._issue(secrets.token_hex(16), _LoginSession(account))
 
     def refresh(self, refresh_token: str) -> LoginResponse | None:
@@ -339,7 +339,7 @@ class AuthService:
     def _is_account_changed(self, session: _LoginSession) -> bool:
         return self._accounts.find(session.account.username) != session.account
 
-    def _make_room(self) -> None:
+    def _evict_if_full(self) -> None:
         if len(self._sessions) < self._max_sessions:
             return
         self._remove_expired()

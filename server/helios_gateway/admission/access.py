@@ -101,7 +101,7 @@ class AccessPolicy:
         """Return whether the client is on the local host. Always False behind a proxy, where this is unknown."""
         return not self.rules.is_proxied and is_loopback(request.remote or "")
 
-    def can_watch(self, claims: TokenClaims) -> bool:
+    def can_monitor(self, claims: TokenClaims) -> bool:
         """Return whether the user may open the WebSocket and read `/admin`."""
         return claims.is_admin or self.rules.readonly_may_watch
 
@@ -148,7 +148,7 @@ class AccessPolicy:
         token = self.rules.metrics_token
         sent = header_token(request)
         if not ((sent.isascii() and compare_digest(sent, token)) if token else self.is_local(request)):
-            self.authorize(request, self.can_watch)
+            self.authorize(request, self.can_monitor)
 
     def reject_proxy(self, request: web.Request) -> web.Response | None:
         """Return a 403 response if the request came through a proxy but none is configured, otherwise None.

@@ -42,7 +42,7 @@ _MAX_GRACE_CONNECTIONS: Final = 4
 
 The limit prevents a single address from delaying other clients.
 """
-_ROOM_POLL_S: Final = 0.01
+_CAPACITY_POLL_S: Final = 0.01
 
 
 class Connections:
@@ -145,7 +145,7 @@ class Connections:
                 return _retry_later(503, f"All {limits.connections} connections are in use", RETRY_WHEN_FULL_S)
             candidate = self._slots.eviction_candidate(self._has_grace)
             if candidate is None:
-                await asyncio.sleep(_ROOM_POLL_S)  # later clients queue up in the listen backlog
+                await asyncio.sleep(_CAPACITY_POLL_S)  # later clients queue up in the listen backlog
             else:
                 self._evict(candidate)
                 await asyncio.sleep(0)  # let the loop close evicted sockets as fast as new sockets are accepted

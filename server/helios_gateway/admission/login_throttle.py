@@ -23,7 +23,7 @@ _MAX_GUESSING_ADDRESSES: Final = 20
 """Number of new addresses that may exhaust their free attempts on a user before all new addresses are throttled."""
 _SUSPECT_S: Final = 86_400.0
 """Time after a failed login during which an address cannot use the reserved attempts."""
-_READ_KNOWN_S: Final = 1.0
+_KNOWN_ADDRESS_RELOAD_S: Final = 1.0
 
 
 @dataclass(slots=True)
@@ -76,7 +76,7 @@ class LoginThrottle:
         self._suspects: FailureBackoff[str] = FailureBackoff(BackoffPolicy(0, _SUSPECT_S, _SUSPECT_S), limits.keys)
 
         self._known: dict[str, dict[str, None]] = {}
-        self._read_known_s = -math.inf
+        self._last_reload_s = -math.inf
         for username, address in accounts.logins():
             self._add_known(username, address)
 
@@ -96,7 +96,7 @@ class LoginThrottle:
         # Longer names cannot have an account, so they share one entry.
         name = username if len(username) <= MAX_USERNAME_LENGTH else ""
         if not self._is_known(name, address) and self._new_address_wait_s(name, address):
-            await self._read_known()
+            await self._reload_known_addresses()
         rejection = self._reject(name, address)
         if rejection is not None:
             return rejection
@@ -150,10 +150,10 @@ class LoginThrottle:
             self._backoff_by_address.wait_s(address, now_s), self._new_address_failures.wait_s(name, now_s, reserve)
         )
 
-    async def _read_known(self) -> None:
+    async def _reload_known_addresses(self) -> None:
         """Reload the known addresses to pick up additions by `helios-gateway user allow`."""
-        if self._now_s() - self._read_known_s >= _READ_KNOWN_S:
-            self._read_known_s = self._now_s()
+        if self._now_s() - self._last_reload_s >= _KNOWN_ADDRESS_RELOAD_S:
+            self._last_reload_s = self._now_s()
             for username, address in await asyncio.to_thread(self._accounts.logins):
                 self._add_known(username, address)
 

@@ -34,44 +34,46 @@ class RejectionLog:
         self._now_s = now_s
         self._throttles: dict[str, _LogThrottle] = {}
 
-    def count_rejection(self, reason: RejectionReason, who: str, why: str) -> None:
+    def count_rejection(self, reason: RejectionReason, client_label: str, message: str) -> None:
         """Count and log a rejected connection or request.
 
         Args:
             reason: The label in `Metrics.refused`.
-            who: The client's address, or `USER at ADDRESS`, for the log.
-            why: The log message, without user input, such as "too many new connections".
+            client_label: The client's address, or `USER at ADDRESS`, for the log.
+            message: The log message, without user input, such as "too many new connections".
         """
         self.metrics.refused[reason] += 1
-        self._log_throttled(f"refused {reason}", who, why)
+        self._log_throttled(f"refused {reason}", client_label, message)
 
-    def count_abuse(self, reason: AbuseReason, who: str, why: str) -> None:
+    def count_abuse(self, reason: AbuseReason, client_label: str, message: str) -> None:
         """Count and log a limit violation on an open socket.
 
         Args:
             reason: The label in `Metrics.abused`.
-            who: The client's address, or `USER at ADDRESS`, for the log.
-            why: The log message, without user input, such as "it sends malformed messages".
+            client_label: The client's address, or `USER at ADDRESS`, for the log.
+            message: The log message, without user input, such as "it sends malformed messages".
         """
         self.metrics.abused[reason] += 1
-        self._log_throttled(f"abused {reason}", who, why)
+        self._log_throttled(f"abused {reason}", client_label, message)
 
-    def count_rejected_login(self, reason: Literal["limited", "busy"], who: str, why: str) -> None:
+    def count_rejected_login(self, reason: Literal["limited", "busy"], client_label: str, message: str) -> None:
         """Count and log a login that was rejected before its password was checked.
 
         Args:
             reason: "limited" for a rate limit or a backoff, "busy" for a full queue.
-            who: The client's address, or `USER at ADDRESS`, for the log.
-            why: The log message, without user input, such as "too many logins".
+            client_label: The client's address, or `USER at ADDRESS`, for the log.
+            message: The log message, without user input, such as "too many logins".
         """
         self.metrics.logins[reason] += 1
-        self._log_throttled(f"login {reason}", who, why)
+        self._log_throttled(f"login {reason}", client_label, message)
 
-    def log_wrong_login(self, who: str) -> None:
-        """Log a login with wrong credentials from the address `who`. `AuthService` counts it."""
-        self._log_throttled("login wrong", who, "a login was refused: wrong username or password, or account disabled")
+    def log_wrong_login(self, client_label: str) -> None:
+        """Log a login with wrong credentials from the address `client_label`. `AuthService` counts it."""
+        self._log_throttled(
+            "login wrong", client_label, "a login was refused: wrong username or password, or account disabled"
+        )
 
-    def _log_throttled(self, category: str, who: str, why: str) -> None:
+    def _log_throttled(self, category: str, client_label: str, message: str) -> None:
         now_s = self._now_s()
         throttle = self._throttles.setdefault(category, _LogThrottle(now_s))
         if now_s < throttle.quiet_until_s:
@@ -79,4 +81,4 @@ class RejectionLog:
             return
         suffix = f"; {throttle.suppressed} more since the last message" if throttle.suppressed else ""
         self._throttles[category] = _LogThrottle(now_s + _LOG_INTERVAL_S)
-        _log.warning("%s: %s%s", who, why, suffix)
+        _log.warning("%s: %s%s", client_label, message, suffix)

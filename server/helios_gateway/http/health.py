@@ -91,7 +91,7 @@ def add_health_routes(
     async def ready(request: web.Request) -> web.StreamResponse:
         claims = access.auth.check(token) if (token := header_token(request)) else None
         is_local = access.is_local(request) and access.has_allowed_host(request)
-        has_details = is_local or (claims is not None and access.can_watch(claims))
+        has_details = is_local or (claims is not None and access.can_monitor(claims))
         is_ready, lines = health.report(request.query.getall("exclude", ()), has_details)
         return http_protocol.text(200 if is_ready else 503, "\n".join(["ready", *lines] if is_ready else lines))
 

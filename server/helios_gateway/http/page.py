@@ -37,7 +37,7 @@ def add_page_routes(router: web.UrlDispatcher, access: AccessPolicy, paths: Mapp
     clusters = [{"name": name or "Demo", "path": path} for name, path in paths.items()]
 
     async def list_clusters(request: web.Request) -> web.StreamResponse:
-        access.authorize(request, access.can_watch)
+        access.authorize(request, access.can_monitor)
         http_protocol.require_method(request, "GET")
         return http_protocol.json({"clusters": clusters})
 

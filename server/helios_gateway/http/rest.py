@@ -169,7 +169,7 @@ def add_recording_route(
     """
 
     async def send(request: web.Request) -> web.StreamResponse:
-        claims = access.authorize(request, access.can_watch)
+        claims = access.authorize(request, access.can_monitor)
         http_protocol.require_method(request, "GET")
 
         times = [request.query.get(name, "") for name in ("since", "until")]
@@ -183,7 +183,7 @@ def add_recording_route(
                 turn = queue.turn(claims.username, claims.sid, cluster.description)
                 async with turn, asyncio.timeout(_CREATE_S):
                     target = Path(stack.enter_context(TemporaryDirectory(prefix="helios-gateway-")), "part.helios")
-                    write = cluster.extras.write_recording
+                    write = cluster.extensions.write_recording
                     is_awaited = request.transport is not None
                     has_data = write is not None and is_awaited and await write(target, since_ns, until_ns)
             except QueueFullError as error:
@@ -222,7 +222,7 @@ def add_admin_routes(router: web.UrlDispatcher, cluster: ClusterBackend, access:
         return
 
     async def handle(call: RestCall, request: web.Request) -> web.StreamResponse:
-        access.authorize(request, access.can_watch)
+        access.authorize(request, access.can_monitor)
         node = request.query.get("node") or port_node or cluster.main_node()
         if node not in cluster.members():
             return http_protocol.text(404, f"Node not found: {node}")

@@ -22,12 +22,12 @@ class Exposition(Collector):
     Attributes:
         metrics: The gateway's counters.
         gauges: The current values.
-        further: Additional metric families, such as cluster health.
+        extra_families: Additional metric families, such as cluster health.
     """
 
     metrics: Metrics
     gauges: Gauges
-    further: Iterable[Metric]
+    extra_families: Iterable[Metric]
 
     def text(self, accept: str) -> tuple[bytes, str]:
         """Return the metrics and their media type, in the format that the Accept header prefers."""
@@ -46,7 +46,7 @@ class Exposition(Collector):
         yield _gauge("connections", "Open connections of any kind", gauges.connections)
         yield _gauge_by_label("sockets", "Open sockets, by monitored node", "node", gauges.sockets)
         yield _gauge_by_label("node_running", "1 if the simulated node is running", "node", gauges.running)
-        yield from self.further
+        yield from self.extra_families
         yield from PROCESS_COLLECTOR.collect()  # memory, CPU time and open files, if the system provides them
 
     def _counters(self) -> Iterator[Metric]:

@@ -8,7 +8,7 @@ from typing import Any
 
 from helios_gateway.backend import MAIN_NODE, NO_STATUS, BackendExtensions, NodeEvent, Notice
 from helios_gateway.node.callback_runner import CallbackRunner
-from helios_gateway.node.messages import Converter, WrongKeyError
+from helios_gateway.node.messages import MessageConverter, WrongKeyError
 from helios_gateway.node.metric_cache import MetricCache
 from helios_protocol.messages import Latency, ServerError, Status, Uptime
 
@@ -27,11 +27,11 @@ class NodeBackend:
     is_simulated = False
     admin = None
 
-    def __init__(self, functions: Mapping[str, Callable[[], object]], converter: Converter) -> None:
+    def __init__(self, functions: Mapping[str, Callable[[], object]], converter: MessageConverter) -> None:
         self.metrics = MetricCache()
-        self.extras = BackendExtensions(refresh=self._refresh, present_metrics=self.metrics.data)
+        self.extensions = BackendExtensions(refresh=self._refresh, current_metrics=self.metrics.data)
         self._converter = converter
-        self._calls = {
+        self._runners = {
             message_type: CallbackRunner(partial(self._read, message_type, function), f"helios-{message_type}")
             for message_type, function in functions.items()
         }
@@ -45,14 +45,14 @@ class NodeBackend:
 
         Other errors are ignored, since the node may not be ready yet.
         """
-        for outcome in await asyncio.gather(*(calls.outcome() for calls in self._calls.values())):
+        for outcome in await asyncio.gather(*(runner.outcome() for runner in self._runners.values())):
             if isinstance(outcome, WrongKeyError):
                 raise outcome
             if isinstance(outcome, Status):
                 self._name = outcome.node_id
 
     def publish(self, body: Any) -> None:
-        """Send a body from the `Converter` to the clients."""
+        """Send a body from the `MessageConverter` to the clients."""
         self._listener(NodeEvent(MAIN_NODE, body))
         self._listener(NodeEvent(self._name, body))
 
@@ -63,7 +63,7 @@ class NodeBackend:
         return None if data is None else self._converter.body(message_type, data)
 
     async def _refresh(self, message_type: str) -> None:
-        outcome = await self._calls[message_type].outcome()
+        outcome = await self._runners[message_type].outcome()
         if isinstance(outcome, BaseException):
             self._bodies[message_type] = None
             self._report_failure(message_type, outcome)

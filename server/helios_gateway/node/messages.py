@@ -47,7 +47,7 @@ class WrongKeyError(ValueError):
     """Raised when message data has unknown or missing keys."""
 
 
-class Converter:
+class MessageConverter:
     """Thread-safe converter from a node's data to protocol message bodies."""
 
     def __init__(self) -> None:
@@ -62,43 +62,43 @@ class Converter:
         convert = {"custom_metrics": self._metrics, "latency": self._latency}.get(message_type, _flat_body)
         return self._or_none(convert, message_type, data)
 
-    def log_skipped(self, what: str, reason: object) -> None:
+    def log_skipped(self, subject: str, reason: object) -> None:
         """Warn that an item, such as "snapshot", was skipped. Each item is logged only once."""
-        if what not in self._skipped and len(self._skipped) < MAX_METRICS:
-            self._skipped.add(what)
-            _log.warning("skipped %s: %s. This is logged only once", what, reason)
+        if subject not in self._skipped and len(self._skipped) < MAX_METRICS:
+            self._skipped.add(subject)
+            _log.warning("skipped %s: %s. This is logged only once", subject, reason)
 
-    def _or_none(self, convert: Callable[[str, object], Any], what: str, data: object) -> Any:
+    def _or_none(self, convert: Callable[[str, object], Any], subject: str, data: object) -> Any:
         try:
-            return convert(what, data)
+            return convert(subject, data)
         except WrongKeyError:
             raise
         except Exception as error:  # noqa: BLE001 - user-supplied objects can raise anything
-            self.log_skipped(what, error)
+            self.log_skipped(subject, error)
             return None
 
-    def _latency(self, what: str, data: object) -> Latency | None:
-        keys = keys_of(what)
-        fields = _fields(data, what, keys.required, keys.optional)
-        aggregated = self._convert_each(_stats, what, fields["aggregated"])
+    def _latency(self, subject: str, data: object) -> Latency | None:
+        keys = keys_of(subject)
+        fields = _fields(data, subject, keys.required, keys.optional)
+        aggregated = self._convert_each(_stats, subject, fields["aggregated"])
         # Omit the last contact time, so that clients still detect a dead node by its gateway going silent.
         peers = {
             name: PeerLatency(name, append_entries=stats, aggregated=stats)
-            for name, stats in self._convert_each(_peer_stats, what, fields.get("peers")).items()
+            for name, stats in self._convert_each(_peer_stats, subject, fields.get("peers")).items()
         }
         return Latency(aggregated, peers or None) if aggregated or peers else None
 
-    def _convert_each(self, convert: Callable[[str, object], Stats], what: str, data: object) -> dict[str, Stats]:
+    def _convert_each(self, convert: Callable[[str, object], Stats], subject: str, data: object) -> dict[str, Stats]:
         """Convert the statistics of each RPC or peer, skipping missing and invalid entries."""
         measured = {}
-        for name, given in _mapping(data or {}, what).items():
-            if given is not None and (stats := self._or_none(convert, f"{what} of {name!r}", given)):
+        for name, given in _mapping(data or {}, subject).items():
+            if given is not None and (stats := self._or_none(convert, f"{subject} of {name!r}", given)):
                 measured[name] = stats
         return measured
 
-    def _metrics(self, what: str, data: object) -> dict[str, Any] | None:
+    def _metrics(self, subject: str, data: object) -> dict[str, Any] | None:
         metrics: dict[str, Any] = {}
-        for name, given in _mapping(data, what).items():
+        for name, given in _mapping(data, subject).items():
             if given is None or given in ([], ()):
                 metrics[name] = None
             else:
@@ -143,20 +143,20 @@ def _as_names(value: object) -> object:
     return str(value) if isinstance(value, int) else value
 
 
-def _stats(what: str, data: object) -> Stats:
-    return msgspec.convert(_fields(data, what, _STATS_KEYS, _PERCENTILE_KEYS), Stats, strict=False)
+def _stats(subject: str, data: object) -> Stats:
+    return msgspec.convert(_fields(data, subject, _STATS_KEYS, _PERCENTILE_KEYS), Stats, strict=False)
 
 
-def _peer_stats(what: str, data: object) -> Stats:
-    stats = _fields(data, what, ("append_entries",))["append_entries"]
+def _peer_stats(subject: str, data: object) -> Stats:
+    stats = _fields(data, subject, ("append_entries",))["append_entries"]
     if stats is None:
         raise ValueError("`append_entries` cannot be None")
-    return msgspec.convert(_fields(stats, what, (*_STATS_KEYS, *_PERCENTILE_KEYS)), Stats, strict=False)
+    return msgspec.convert(_fields(stats, subject, (*_STATS_KEYS, *_PERCENTILE_KEYS)), Stats, strict=False)
 
 
-def _metric(what: str, data: object) -> dict[str, Any]:
-    amount_key = "count" if "count" in _mapping(data, what) else "value"
-    fields = _fields(data, what, ("type", amount_key), _OPTIONAL_METRIC_KEYS)
+def _metric(subject: str, data: object) -> dict[str, Any]:
+    amount_key = "count" if "count" in _mapping(data, subject) else "value"
+    fields = _fields(data, subject, ("type", amount_key), _OPTIONAL_METRIC_KEYS)
     if fields[amount_key] is None and fields["type"] != "gauge":
         raise ValueError(f"its {amount_key} is not a finite number")
     fields = {key: value for key, value in fields.items() if value is not None}
@@ -168,20 +168,20 @@ def _metric(what: str, data: object) -> dict[str, Any]:
     return fields
 
 
-def _mapping(data: object, what: str) -> dict[str, object]:
+def _mapping(data: object, subject: str) -> dict[str, object]:
     if not isinstance(data, Mapping):
-        raise WrongKeyError(f"invalid {what}: expected a mapping, not {type(data).__name__}")
+        raise WrongKeyError(f"invalid {subject}: expected a mapping, not {type(data).__name__}")
     return {_text(key): value for key, value in dict(data).items()}  # a copy, because another thread may change it
 
 
-def _fields(data: object, what: str, required: Collection[str], optional: Collection[str] = ()) -> dict[str, Any]:
+def _fields(data: object, subject: str, required: Collection[str], optional: Collection[str] = ()) -> dict[str, Any]:
     """Return the mapping with its values converted to JSON types. Raises `WrongKeyError` on unknown or missing keys."""
-    given = _mapping(data, what)
+    given = _mapping(data, subject)
     known = dict.fromkeys((*required, *optional))
     problems = [f"`{key}` is unknown" for key in given if key not in known]
     problems += [f"`{key}` is missing" for key in required if key not in given]
     if problems:
-        raise WrongKeyError(f"invalid {what}: {', '.join(problems)}. The keys are {', '.join(known)}")
+        raise WrongKeyError(f"invalid {subject}: {', '.join(problems)}. The keys are {', '.join(known)}")
     return {key: _plain(value) for key, value in given.items()}
 
 

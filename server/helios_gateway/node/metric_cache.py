@@ -18,7 +18,7 @@ class MetricCache:
     def update(self, changed: Mapping[str, Any]) -> bool:
         """Apply the `data` of a `custom_metrics` message, and return whether all of its series fit in the cache."""
         with self._lock:
-            has_room = True
+            fits = True
             for name, value in changed.items():
                 if value is None:
                     self._delete(name)
@@ -26,9 +26,9 @@ class MetricCache:
 
                 metrics = value if isinstance(value, list) else [value]
                 for metric in metrics:
-                    if not self._keep(name, metric):
-                        has_room = False
-            return has_room
+                    if not self._store(name, metric):
+                        fits = False
+            return fits
 
     def data(self) -> dict[str, Any]:
         """Return the `data` of a `custom_metrics` message with all series."""
@@ -47,7 +47,7 @@ class MetricCache:
             if not self._series[family]:
                 del self._series[family]
 
-    def _keep(self, name: str, metric: Mapping[str, Any]) -> bool:
+    def _store(self, name: str, metric: Mapping[str, Any]) -> bool:
         full_name = labelled_name(name, metric.get("labels"))
         if full_name not in self._series.get(name, ()):
             if self._count >= MAX_METRICS:

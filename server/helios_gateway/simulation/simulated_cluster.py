@@ -45,7 +45,7 @@ TICK_S: Final = 0.1
 _MAX_TICK_S: Final = 0.5
 """Maximum real time simulated in one tick. The simulation does not catch up after a longer stall."""
 _STEP_SLICE_S: Final = 1.0
-_PAST_STEP_S: Final = 0.1
+_CATCH_UP_STEP_S: Final = 0.1
 _MAX_CLOCK_POINTS: Final = 1000
 _CLOCK_JUMP_NS: Final = 500_000_000
 
@@ -144,7 +144,7 @@ class SimulatedCluster:
     """
 
     is_simulated = True
-    extras = BackendExtensions()
+    extensions = BackendExtensions()
 
     def __init__(
         self,
@@ -253,22 +253,22 @@ class SimulatedCluster:
         """Return the current simulated time, converted to wall-clock time."""
         return self._clock.wall_ns(self._simulation.now_s)
 
-    def catch_up(self, seconds: float, *, is_present: bool = False) -> None:
+    def catch_up(self, seconds: float, *, is_caught_up: bool = False) -> None:
         """Fast-forward through the history of a cluster that was created with `since_ns`.
 
         Args:
             seconds: The number of simulated seconds to advance.
-            is_present: Whether this step reaches the current time. `run` then continues in real time.
+            is_caught_up: Whether this step reaches the current time. `run` then continues in real time.
         """
         until_s = self._simulation.now_s + seconds
         while (left_s := round(until_s - self._simulation.now_s, 9)) > 0:
-            step_s = min(left_s, _PAST_STEP_S)
+            step_s = min(left_s, _CATCH_UP_STEP_S)
             until_ns = self.time_ns() + round(step_s * NS)
             events = self._simulation.advance(step_s)
             self._clock.advance(self._simulation.now_s, until_ns)
             self._publish(events)
 
-        if is_present:
+        if is_caught_up:
             self._clock.add_point(self._simulation.now_s, self.time_ns())
             self._is_paused = False
 

@@ -13,7 +13,7 @@ import pytest
 
 from helios_desktop.cli.commands.incidents import IncidentsOptions, incidents_of_recording, print_incidents
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.file_arguments import judged_recording
+from helios_desktop.cli.file_arguments import prepare_recording
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import save
@@ -158,9 +158,9 @@ async def test_reanalyze_needs_only_the_observations(observations: list[Observat
     expected = await show(path)
     with closing(sqlite3.connect(path)) as connection:
         connection.executescript("DELETE FROM event; DELETE FROM checkpoint; UPDATE run SET fold = fold - 1")
-    async with judged_recording(path, reanalyzes=True) as copy:
+    async with prepare_recording(path, reanalyzes=True) as copy:
         assert await show(copy) == expected
-    async with judged_recording(path, reanalyzes=False) as same:
+    async with prepare_recording(path, reanalyzes=False) as same:
         assert await show(same) == []
 
 

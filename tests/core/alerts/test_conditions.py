@@ -6,7 +6,13 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
-from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, check_alerts, find_conditions, seems_over
+from helios_desktop.core.alerts.conditions import (
+    Alerts,
+    ConditionReport,
+    appears_resolved,
+    check_alerts,
+    find_conditions,
+)
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
@@ -211,8 +217,8 @@ def test_previous_run_alert_ends_only_after_recovery() -> None:
     cluster = ClusterWithAlerts()
     cluster.driver.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node3",))
-    assert seems_over(("incident", "health+"), ["node2"], cluster.driver.state)
-    assert not seems_over(("incident", "health+"), ["node2", "node3"], cluster.driver.state)
+    assert appears_resolved(("incident", "health+"), ["node2"], cluster.driver.state)
+    assert not appears_resolved(("incident", "health+"), ["node2", "node3"], cluster.driver.state)
 
 
 @pytest.mark.parametrize("writes", [Writes.WORKING, Writes.IDLE])
@@ -220,7 +226,7 @@ def test_unknown_health_ends_alert_only_with_writes(writes: Writes) -> None:
     state = three_live().state
     state = replace(state, health=replace(state.health, level=Health.UNKNOWN, writes=writes))
 
-    assert seems_over(("incident", "health"), [], state) is (writes is Writes.WORKING)
+    assert appears_resolved(("incident", "health"), [], state) is (writes is Writes.WORKING)
 
 
 def test_expiring_certificate_does_not_delay_resolution() -> None:
@@ -228,8 +234,8 @@ def test_expiring_certificate_does_not_delay_resolution() -> None:
     cluster.wait(10)
     expiring = incident_of(subject="certificate", cause="certificate", nodes=("node3",), since_ns=0)
     state = replace(cluster.driver.state, open_incidents=(expiring,))
-    assert seems_over(("incident", "node3"), ["node3"], state)
-    assert not seems_over(("incident", "certificate"), ["node3"], state)
+    assert appears_resolved(("incident", "node3"), ["node3"], state)
+    assert not appears_resolved(("incident", "certificate"), ["node3"], state)
 
 
 def test_lost_quorum_is_one_critical_alert() -> None:

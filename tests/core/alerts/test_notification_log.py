@@ -12,14 +12,14 @@ from helios_desktop.core.alerts.notification_log import (
     MAX_ENTRIES,
     REPEAT_NS,
     NotificationLog,
-    continued,
-    ended,
-    merged,
-    numbered,
-    opened,
-    pruned,
+    create_entry,
+    merge_logs,
+    prune_log,
     with_channels,
     with_delivery,
+    with_end_number,
+    with_resolution,
+    with_update,
     with_vote,
 )
 from helios_desktop.core.model.event_types import Severity
@@ -31,14 +31,14 @@ BLIND = Alert(1, "observer_lost", "", "No data.", Severity.WARNING, 0, 0)
 @st.composite
 def logs(draw: st.DrawFn) -> NotificationLog:
     """Return the log of a gateway after some steps of the same alert."""
-    entry = opened({}, BLIND, "prod", "")
+    entry = create_entry({}, BLIND, "prod", "")
     for step in draw(st.lists(st.sampled_from(["continue", "deliver", "vote", "over", "end"]), max_size=6)):
         channel = draw(st.sampled_from(AlertChannel))
         at_ns = draw(st.integers(0, 2)) * REPEAT_NS
         if step == "deliver" and (notification := entry.due(channel)) is not None:
             entry = with_delivery(entry, channel, notification)
         elif step == "continue" and entry.resolved is None:
-            entry = continued(
+            entry = with_update(
                 with_channels(entry, [channel]), replace(BLIND, severity=draw(st.sampled_from(Severity))), at_ns
             )
         elif step == "vote":
@@ -46,24 +46,24 @@ def logs(draw: st.DrawFn) -> NotificationLog:
         elif step == "over":
             entry = replace(entry, over=entry.over | {draw(st.sampled_from("ab"))})
         elif step == "end" and entry.resolved is None:
-            entry = ended(entry, "Over.", at_ns, is_end_seen=draw(st.booleans()))
+            entry = with_resolution(entry, "Over.", at_ns, is_end_seen=draw(st.booleans()))
     return {entry.active.id: entry}
 
 
 @pytest.mark.slow
 @given(logs(), logs(), logs())
 def test_order_of_merges_does_not_matter(one: NotificationLog, two: NotificationLog, three: NotificationLog) -> None:
-    assert merged(one, one) == one
-    assert merged(one, two) == merged(two, one)
-    assert merged(merged(one, two), three) == merged(one, merged(two, three))
+    assert merge_logs(one, one) == one
+    assert merge_logs(one, two) == merge_logs(two, one)
+    assert merge_logs(merge_logs(one, two), three) == merge_logs(one, merge_logs(two, three))
 
 
 def test_alert_resent_when_it_names_new_problem() -> None:
     vague = replace(BLIND, kind="incident", text="No leader.")
-    entry = with_channels(opened({}, vague, "prod", ""), [WEBHOOK])
+    entry = with_channels(create_entry({}, vague, "prod", ""), [WEBHOOK])
     texts = []
     for nodes in ((), (), ("n1",), ("n1", "n3"), ("n3",), ("n1", "n3")):
-        entry = continued(entry, replace(vague, text=" ".join(nodes)), 0, frozenset(nodes))
+        entry = with_update(entry, replace(vague, text=" ".join(nodes)), 0, frozenset(nodes))
         if (notification := entry.due(WEBHOOK)) is not None:
             entry = with_delivery(entry, WEBHOOK, notification)
             texts.append((notification.repeat, notification.text))
@@ -74,7 +74,7 @@ def resolved_alerts(count: int, *, is_delivered: bool) -> NotificationLog:
     log: NotificationLog = {}
     for number in range(count):
         alert = replace(BLIND, subject=str(number))
-        entry = ended(with_channels(opened(log, alert, "prod", ""), [WEBHOOK]), "Over.", number)
+        entry = with_resolution(with_channels(create_entry(log, alert, "prod", ""), [WEBHOOK]), "Over.", number)
         while is_delivered and (notification := entry.due(WEBHOOK)) is not None:
             entry = with_delivery(entry, WEBHOOK, notification)
         log[entry.active.id] = entry
@@ -82,7 +82,7 @@ def resolved_alerts(count: int, *, is_delivered: bool) -> NotificationLog:
 
 
 def test_only_the_latest_finished_entries_are_kept() -> None:
-    log, dropped = pruned(resolved_alerts(KEPT_ENTRIES + 5, is_delivered=True), [WEBHOOK])
+    log, dropped = prune_log(resolved_alerts(KEPT_ENTRIES + 5, is_delivered=True), [WEBHOOK])
     assert {int(entry.subject) for entry in log.values()} == set(range(5, KEPT_ENTRIES + 5))
     assert dropped == 0
 
@@ -90,12 +90,12 @@ def test_only_the_latest_finished_entries_are_kept() -> None:
 def test_latest_end_is_kept_although_its_clock_is_behind() -> None:
     log = resolved_alerts(KEPT_ENTRIES + 1, is_delivered=True)
     key = next(iter(log))
-    assert key in pruned(log | {key: numbered(log[key], log)}, [WEBHOOK])[0]
+    assert key in prune_log(log | {key: with_end_number(log[key], log)}, [WEBHOOK])[0]
 
 
 def test_due_entries_are_dropped_only_if_the_log_is_full() -> None:
-    active = opened({}, BLIND, "prod", "")
-    log, dropped = pruned({active.active.id: active} | resolved_alerts(MAX_ENTRIES, is_delivered=False), [WEBHOOK])
+    active = create_entry({}, BLIND, "prod", "")
+    log, dropped = prune_log({active.active.id: active} | resolved_alerts(MAX_ENTRIES, is_delivered=False), [WEBHOOK])
     assert len(log) == MAX_ENTRIES
     assert dropped == 1
     assert active.active.id in log

@@ -424,7 +424,7 @@ async def test_no_new_alert_if_peer_sent_resolution_first(chat: Chat) -> None:
         cluster.run(5)
         await delivered(cluster, chat)
         ((key, entry),) = cluster.notifier.shared_log.items()
-        cluster.notifier.merge({key: notification_log.ended(entry, "node3 was down.", cluster.now_ns)})
+        cluster.notifier.merge({key: notification_log.with_resolution(entry, "node3 was down.", cluster.now_ns)})
         cluster.run(30)
         assert statuses(await delivered(cluster, chat)) == ["resolved"]
 

@@ -57,7 +57,7 @@ def share_skipped(observations: Iterable[Observation]) -> float:
             assert asdict(state) == asdict(replace(uncached_state, outdated=state.outdated))
             assert events == expected
         if observation.kind is Kind.TICK:
-            cache_hits.append(health_cache.stands(replace(before, now_ns=state.now_ns)))
+            cache_hits.append(health_cache.is_valid(replace(before, now_ns=state.now_ns)))
     return sum(cache_hits) / len(cache_hits)
 
 
@@ -247,7 +247,7 @@ def test_long_expired_contacts_keep_cache() -> None:
             peers = (peer(node) | {"last_contact_unix": driver.now_ns // NS} for node in THREE[1:])
             driver.frame("node1", "latency", latency(*peers))
         driver.wait(5)
-    assert health_cache.stands(driver.state)
+    assert health_cache.is_valid(driver.state)
 
 
 def test_unnamed_leader_matches_uncached() -> None:

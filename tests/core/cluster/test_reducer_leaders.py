@@ -130,7 +130,7 @@ def test_repeated_candidacy_is_in_a_later_term() -> None:
     driver = three_live()
     for term in (2, 3):
         driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Candidate", "term": term})
-    assert driver.observer("node2").report.present_term == 3
+    assert driver.observer("node2").report.latest_term == 3
     assert driver.state.term == 3
 
 
@@ -150,4 +150,4 @@ def test_follower_reports_the_leader_but_no_other_node() -> None:
 def test_first_election_is_in_term_1() -> None:
     driver = ReducerDriver("node1")
     driver.frame("node1", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 1})
-    assert driver.observer("node1").report.present_term == 1
+    assert driver.observer("node1").report.latest_term == 1

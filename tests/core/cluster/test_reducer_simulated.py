@@ -1,6 +1,6 @@
 """Tests for the message flag that lets the GUI label simulated data."""
 
-from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.envelopes import EnvelopeEncoder
 from tests.support.reducer_driver import ReducerDriver
 
 
@@ -27,5 +27,5 @@ def test_partly_readable_message_can_be_marked_as_simulated() -> None:
 
 def test_gateway_marks_the_messages_of_a_simulation() -> None:
     driver = ReducerDriver("node1")
-    driver.text("node1", Envelopes("a", lambda: 0, is_simulated=True).wrap("pong", None).text(0).decode())
+    driver.text("node1", EnvelopeEncoder("a", lambda: 0, is_simulated=True).wrap("pong", None).text(0).decode())
     assert is_simulated(driver)

@@ -8,7 +8,7 @@ import pytest
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
 from helios_desktop.core.graphs.samples import value_at
-from helios_desktop.core.model.change_text import change_sentence
+from helios_desktop.core.model.change_text import describe_change
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.polling import messages_to_poll
 from tests.support.reducer_driver import NS, ReducerDriver, types
@@ -174,7 +174,7 @@ def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -
     driver.run(10)
     changes = [event for event in driver.events if event.type.endswith("_change")]
     assert set(types(changes)) == {"state_change", "term_change", "leader_change"}
-    assert all(change_sentence(event)[1].endswith("(by this time)") for event in changes)
+    assert all(describe_change(event)[1].endswith("(by this time)") for event in changes)
     assert driver.state.health.leader_since_ns is None
 
 

@@ -2,7 +2,12 @@
 
 import pytest
 
-from helios_desktop.core.config.connection_types import GATEWAY, ConnectionType, choice_of, guess_choice
+from helios_desktop.core.config.connection_types import (
+    GATEWAY,
+    ConnectionType,
+    connection_type_of,
+    guess_connection_type,
+)
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.etcd.connection_types import ETCD
 
@@ -19,7 +24,7 @@ from helios_desktop.etcd.connection_types import ETCD
     ],
 )
 def test_address_selects_connection_type(text: str, selection: ConnectionType, expected: ConnectionType) -> None:
-    assert guess_choice(text, selection) is expected
+    assert guess_connection_type(text, selection) is expected
 
 
 @pytest.mark.parametrize(
@@ -34,4 +39,4 @@ def test_address_selects_connection_type(text: str, selection: ConnectionType, e
 )
 def test_connection_type_round_trip(choice: ConnectionType, text: str, addresses: tuple[str, ...]) -> None:
     assert choice.read(text) == addresses
-    assert choice_of(parse_addresses("\n".join(addresses))) is choice
+    assert connection_type_of(parse_addresses("\n".join(addresses))) is choice

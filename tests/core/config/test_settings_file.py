@@ -225,7 +225,7 @@ def test_choices_keep_their_order() -> None:
     class Root(Struct):
         section: Section
 
-    assert [setting.wanted for section in sections_of(Root) for setting in section.settings] == [
+    assert [setting.valid_values for section in sections_of(Root) for setting in section.settings] == [
         'one of "b", "a"',
         "a whole number above 0",
     ]

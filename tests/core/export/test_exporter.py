@@ -19,7 +19,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError, check_writable
-from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
+from helios_desktop.core.system.files import DATABASE_SUFFIXES, LOCK_SUFFIX, WriterLock
 from helios_desktop.core.timeline.row import Query
 from tests.support.cancelling import cancelled_if
 from tests.support.files import names_in
@@ -287,7 +287,7 @@ def recording(tmp_path: Path) -> Path:
     return path
 
 
-@pytest.mark.parametrize("ending", [*PARTS, LOCK])
+@pytest.mark.parametrize("ending", [*DATABASE_SUFFIXES, LOCK_SUFFIX])
 def test_export_does_not_overwrite_its_source(recording: Path, tmp_path: Path, ending: str) -> None:
     before = contents_of(tmp_path)
     with pytest.raises(ExportError, match="is the source recording"):

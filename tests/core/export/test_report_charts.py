@@ -24,7 +24,7 @@ from helios_desktop.core.export.report_charts import (
     y_on,
 )
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
-from helios_desktop.core.graphs.time_axis import AxisRange
+from helios_desktop.core.graphs.axes import AxisRange
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.health import Reachability

@@ -20,7 +20,7 @@ from helios_desktop.core.cluster.state import (
     WriteProgress,
 )
 from helios_desktop.core.export.report_charts import Curves
-from helios_desktop.core.export.report_checks import RangeChecks, what_was_checked
+from helios_desktop.core.export.report_checks import RangeChecks, summarize_checks
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.health import Reachability
@@ -102,7 +102,7 @@ SPAN = 100 * NS, 150 * NS
 
 def run_checks(state: ClusterState, curves: Sequence[Curves] = (), missing: Sequence[MissingSpan] = ()) -> RangeChecks:
     part = RecordedPart(*SPAN, ClusterState(), state, roles=state.role_spans)
-    checks = what_was_checked(RangeSummary([part], missing, ()), curves)
+    checks = summarize_checks(RangeSummary([part], missing, ()), curves)
     assert checks is not None
     return checks
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.graphs.lanes import crowded_elections, leader_lane
+from helios_desktop.core.graphs.lanes import election_bursts, leader_lane
 from helios_desktop.core.graphs.query import read_periods
 from helios_desktop.core.graphs.samples import merged_spans
 from helios_desktop.core.journal.reader import LAST, JournalReader
@@ -22,8 +22,8 @@ async def test_repeats_are_counted_with_few_incident_versions(tmp_path: Path) ->
         leads = leader_lane(read_periods(reader, 0, LAST), 0)
     assert incident.faults[0].detail == "50 elections"
     assert len(incident.outages) == 50
-    assert [group.wins.total() for group in crowded_elections(leads, 21 * NS)] == [50]
-    assert crowded_elections(leads, 19 * NS) == []
+    assert [group.wins.total() for group in election_bursts(leads, 21 * NS)] == [50]
+    assert election_bursts(leads, 19 * NS) == []
 
 
 def test_spans_that_would_be_drawn_over_each_other_are_merged() -> None:

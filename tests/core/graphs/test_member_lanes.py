@@ -4,9 +4,9 @@ from collections import Counter
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval, leadership_at, leadership_intervals
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NoDataSpan, RoleSpan
-from helios_desktop.core.graphs.lanes import Elections, LaneData, LaneSegment, crowded_elections
+from helios_desktop.core.graphs.axes import TimeScale
+from helios_desktop.core.graphs.lanes import ElectionBurst, LaneData, LaneSegment, election_bursts
 from helios_desktop.core.graphs.periods import GraphPeriod
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.member_report import Role
@@ -90,7 +90,7 @@ def test_dense_elections_merge_in_winner_lanes() -> None:
 def test_three_rapid_elections_are_merged() -> None:
     terms = {0: 1, 100: 2, 105: 3, 107: 3, 110: 4, 200: 5, 205: 6}
     leads = [LeadershipInterval("a", term, at_ns, at_ns + 1) for at_ns, term in terms.items()]
-    assert crowded_elections(leads, 10) == [Elections(100, 110, Counter(a=3))]
+    assert election_bursts(leads, 10) == [ElectionBurst(100, 110, Counter(a=3))]
 
 
 def test_leadership_at_a_time_is_that_of_the_lane() -> None:

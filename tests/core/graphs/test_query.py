@@ -23,18 +23,18 @@ from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_charts import Curves
 from helios_desktop.core.export.report_loader import read_range
 from helios_desktop.core.graphs import query
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.query import (
-    combined,
+    combine_periods,
     message_of,
     period_in_memory,
     read_message,
     read_periods,
     start_of,
 )
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Checkpoint, Writer
@@ -64,7 +64,7 @@ def record(path: Path, runs: Sequence[Sequence[int]], every_s: int = 400) -> dic
             stored_versions: Versions = {}
             projection = blank_projection(begin_ns, writer.last_event + 1)
             writer.begin_run(begin_ns, projection.log.end, "1.2.3", FOLD_VERSION)
-            writer.describe(ABOUT)
+            writer.update_metadata(ABOUT)
             writer.write(
                 [projection.apply(connection_observation(OBSERVER, 1, begin_ns, ConnectionChange(Phase.LIVE)))]
             )
@@ -95,7 +95,7 @@ async def load_graph(path: Path, scale: TimeScale, *, is_replay: bool) -> GraphR
         periods = read_periods(reader, scale.since_ns, scale.until_ns + NS)
     now_ns = source.now_ns()
     memory = period_in_memory(source, start_of(source.series, now_ns), now_ns)
-    return graph_of((periods or [memory]) if is_replay else combined(periods, memory), scale, now_ns)
+    return graph_of((periods or [memory]) if is_replay else combine_periods(periods, memory), scale, now_ns)
 
 
 @pytest.mark.slow

@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.history.series import SeriesKey, SeriesKind
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.definitions import GraphDefinition, metric_graphs, standard_graphs
 from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData, visible_off_spans
 from helios_desktop.core.graphs.overview import graph_overview
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import plain_numbers, rate_text
 from helios_protocol.timestamps import NS
@@ -80,8 +80,8 @@ def draw_graph(definition: GraphDefinition, visible: VisibleData, isolated: str 
         (LAG, data("- " * 8 + "4"), "4 [node1]"),
         (LAG, data("- " * 7 + "4"), "4, 25 s ago [node1 old]"),
         (RARE, data("4 " * 12), "4, 5 s ago [node1 old]"),
-        (LAG, data("4 " * 12, blind_ns=156 * NS), "4, 5 s ago [node1 old]"),
-        (LAG, data(FLAT, blind_ns=170 * NS, now_ns=200 * NS), "4 [node1]"),
+        (LAG, data("4 " * 12, no_data_ns=156 * NS), "4, 5 s ago [node1 old]"),
+        (LAG, data(FLAT, no_data_ns=170 * NS, now_ns=200 * NS), "4 [node1]"),
         (LAG, data(SPIKE, now_ns=131 * NS), "9 [node1 high]"),
         (LAG, data("- - 4 4", now_ns=101 * NS), "no data []"),
         (LAG, data(FLAT, SPIKE, state=LED_BY_NODE1), "2, on node2 [node2]"),
@@ -146,7 +146,7 @@ def test_legend_has_value_baseline_and_peak_per_member() -> None:
     assert [graph.sample_of(entry.line, is_peak=False) for entry in graph.lines] == [(160, 2), None]
     graph.update(data(SPIKE, focus_s=(125, 135), unusual=[(125, 140)]))
     assert ([row.usual for row in graph.legend_rows(None)], graph.reading.point) == ([1], (130, 9))
-    assert len(draw_graph(replace(LAG, is_of_followers=False), data(SPIKE)).legend_rows("node0")) == 1
+    assert len(draw_graph(replace(LAG, is_followers_only=False), data(SPIKE)).legend_rows("node0")) == 1
 
 
 def test_cursor_and_axis_follow_visible_lines() -> None:
@@ -203,7 +203,7 @@ def test_subscription_is_off_no_longer_than_its_run() -> None:
         (LAG, data(SPIKE, now_ns=131 * NS), "9|"),
         (LAG, data(SPIKE, now_ns=300 * NS), "2|"),
         (LAG, data("7 7", "1 2 3"), "3|50 s old"),
-        (LAG, data("4 " * 12, blind_ns=156 * NS), "4|5 s old"),
+        (LAG, data("4 " * 12, no_data_ns=156 * NS), "4|5 s old"),
         (LAG, data(FLAT, state=off((120, None))), "|"),
         (LAG, data(), "|"),
         (RARE, data("1 2"), "2|55 s old"),

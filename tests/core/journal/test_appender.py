@@ -402,7 +402,7 @@ async def test_replaced_journal_from_a_clock_ahead_is_refused(tmp_path: Path, no
 async def test_recording_waits_while_another_program_locks_the_file(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("helios_desktop.core.journal.database.BUSY_S", 0.02)
+    monkeypatch.setattr("helios_desktop.core.journal.database.BUSY_TIMEOUT_S", 0.02)
     path = tmp_path / "a.journal"
     async with recording(JournalAppender(path, a_run())) as live:
         with closing(sqlite3.connect(path)) as other:
@@ -469,7 +469,7 @@ async def test_foreign_or_newer_file_is_unchanged(tmp_path: Path) -> None:
 
 
 async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSING_S", 0.05)
+    monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSE_TIMEOUT_S", 0.05)
     path = tmp_path / "a.journal"
     hangs = threading.Event()
     goes_on = threading.Event()
@@ -485,7 +485,7 @@ async def test_close_has_a_timeout_if_the_disk_hangs(tmp_path: Path, monkeypatch
             assert await live.appender.close() == 7
         finally:
             goes_on.set()
-            monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSING_S", 10.0)
+            monkeypatch.setattr("helios_desktop.core.journal.appender.CLOSE_TIMEOUT_S", 10.0)
     assert read(path) == [observation.observation for observation in live.stream.seen]
 
 

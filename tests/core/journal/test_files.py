@@ -175,7 +175,7 @@ def test_new_recording_gets_its_name_when_it_is_complete(tmp_path: Path) -> None
     with new_recording(target) as new:
         assert new.path.parent == tmp_path
         assert target.read_text("utf-8") == "what was there"
-        Writer(new.connection).describe({"cluster": "Test"})
+        Writer(new.connection).update_metadata({"cluster": "Test"})
     check_recording(target)
     assert [path.name for path in tmp_path.iterdir()] == ["new.helios"]
 
@@ -183,14 +183,14 @@ def test_new_recording_gets_its_name_when_it_is_complete(tmp_path: Path) -> None
 def test_long_unicode_file_name_works(tmp_path: Path) -> None:
     target = tmp_path / f"{'é' * 118}.helios"
     with new_recording(target) as new:
-        Writer(new.connection).describe({"cluster": "Test"})
+        Writer(new.connection).update_metadata({"cluster": "Test"})
     check_recording(target)
 
 
 def test_failed_recording_leaves_no_file(tmp_path: Path) -> None:
     def fail() -> None:
         with new_recording(tmp_path / "new.helios") as new:
-            Writer(new.connection).describe({"cluster": "Test"})
+            Writer(new.connection).update_metadata({"cluster": "Test"})
             raise ZeroDivisionError
 
     with pytest.raises(ZeroDivisionError):
@@ -215,7 +215,7 @@ def test_new_recording_ignores_stale_wal(tmp_path: Path, *, has_file: bool) -> N
     if not has_file:
         target.unlink()
     with new_recording(target) as new:
-        Writer(new.connection).describe({"cluster": "Test"})
+        Writer(new.connection).update_metadata({"cluster": "Test"})
     with open_reader(target) as reader:
         assert reader.meta()["cluster"] == "Test"
         assert reader.extent().observations == 0
@@ -247,7 +247,7 @@ def test_active_journal_is_not_replaced(tmp_path: Path) -> None:
     assert target.read_text("utf-8") == "what is recorded"
     lock.release()
     with new_recording(target) as new:
-        Writer(new.connection).describe({"cluster": "Test"})
+        Writer(new.connection).update_metadata({"cluster": "Test"})
     check_recording(target)
 
 

@@ -13,7 +13,7 @@ from helios_desktop.core.journal import appender
 from helios_desktop.core.journal.appender import add_note, remove_note
 from helios_desktop.core.journal.database import create_recording, open_journal
 from helios_desktop.core.journal.files import RecordingError
-from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, PutNote, RemoveNote, new_note, tidy_text
+from helios_desktop.core.journal.notes import MAX_CHARACTERS, Note, PutNote, RemoveNote, new_note, sanitize_text
 from helios_desktop.core.journal.writer import Writer
 from tests.core.journal.stream import NS, START_NS
 from tests.support.files import notes_in
@@ -56,7 +56,7 @@ def test_recorder_writes_notes_in_order(tmp_path: Path) -> None:
 
 
 def test_note_in_a_file_that_cannot_be_written_is_an_error(recording: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(appender, "BUSY_S", 0.01)
+    monkeypatch.setattr(appender, "BUSY_TIMEOUT_S", 0.01)
     with closing(sqlite3.connect(recording)) as other:
         other.execute("BEGIN EXCLUSIVE")
         other.execute("ROLLBACK")
@@ -92,14 +92,14 @@ def test_note_in_a_foreign_file_is_an_error(tmp_path: Path) -> None:
 
 @given(st.text(st.characters(exclude_categories=())))
 def test_note_text_is_sanitized_and_truncated(text: str) -> None:
-    tidy = tidy_text(text)
+    tidy = sanitize_text(text)
     assert len(tidy) <= MAX_CHARACTERS
     assert all(item in "\n\t" or item.isprintable() or item.isspace() or ord(item) > 0xA0 for item in tidy)
     assert not set(tidy) & set("\x00\x1b\x85\u2028\u202e\u2066\u200f")
     tidy.encode()
-    assert tidy_text(tidy) == tidy
+    assert sanitize_text(tidy) == tidy
 
 
 def test_long_note_is_cut_and_keeps_line_breaks() -> None:
-    assert tidy_text("  a\r\nb\tc\rd ") == "a\nb\tc\nd"
-    assert tidy_text("x" * (MAX_CHARACTERS + 1)) == "x" * (MAX_CHARACTERS - 1) + "…"
+    assert sanitize_text("  a\r\nb\tc\rd ") == "a\nb\tc\nd"
+    assert sanitize_text("x" * (MAX_CHARACTERS + 1)) == "x" * (MAX_CHARACTERS - 1) + "…"

@@ -380,7 +380,7 @@ def test_oldest_data_is_deleted_if_disk_space_is_low(journal: JournalWithLimits)
 def test_no_expiry_while_server_dates_differ(journal: JournalWithLimits) -> None:
     journal.write_segments(3)
     for differs, expected in (("yes", segments(0, 1, 2)), ("", segments(2))):
-        journal.writer.describe({CLOCK_DIFFERS: differs})
+        journal.writer.update_metadata({CLOCK_DIFFERS: differs})
         journal.retain(RetentionLimits(age_s=0.5 * SEGMENT_S))
         assert journal.seqs() == expected
 

@@ -10,9 +10,9 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
 from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.reducer import apply_observation
-from helios_desktop.core.migrations.incidents import upgrade_fact
+from helios_desktop.core.migrations.incidents import upgrade_body
 from helios_desktop.core.model.compression import compress, decompress
-from helios_desktop.core.model.event import SerializedBody, restore_fact
+from helios_desktop.core.model.event import SerializedBody, deserialize_body
 from helios_desktop.core.model.incident import Certainty, Incident, Outage
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.times import TimeBounds
@@ -45,7 +45,7 @@ HOSTILE: Final[tuple[object, ...]] = (
 
 
 def from_event(stored: object) -> Incident:
-    incident = restore_fact(upgrade_fact(SerializedBody("Incident", msgspec.Raw(json.dumps(stored)))))
+    incident = deserialize_body(upgrade_body(SerializedBody("Incident", msgspec.Raw(json.dumps(stored)))))
     assert isinstance(incident, Incident)
     return incident
 
@@ -93,7 +93,7 @@ def test_stored_outage_keeps_its_certainty(flags: dict[str, object], certainty: 
     outage_json = msgspec.json.encode(outage).decode()
     fault = {"cause": "silent", "since_ns": 1, "is_probable": True, "detail": outage_json}
     incident_json = msgspec.json.encode({"subject": "health", "opened_ns": 1, "outages": [outage], "faults": [fault]})
-    incident = restore_fact(upgrade_fact(SerializedBody("Incident", msgspec.Raw(incident_json))))
+    incident = deserialize_body(upgrade_body(SerializedBody("Incident", msgspec.Raw(incident_json))))
     assert isinstance(incident, Incident)
     assert incident.outages == (Outage(TimeBounds(1, 2), 3, certainty=certainty),)
     assert incident.main.detail == outage_json

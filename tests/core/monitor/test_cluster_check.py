@@ -15,4 +15,4 @@ async def test_a_refused_password_goes_to_no_other_server() -> None:
         await check.run()
     assert [failure.cause for failure in check.failures.values()] == [Cause.BAD_CREDENTIALS, Cause.REFUSED]
     assert check.results[addresses[1]] == []
-    assert not check.is_worth_watching
+    assert not check.should_monitor

@@ -35,7 +35,7 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.monitor.journal_lookup import apply_retention, choose_history, list_histories, parse_key
+from helios_desktop.core.monitor.journal_lookup import apply_retention, choose_journal, list_journals, parse_key
 from helios_desktop.core.monitor.journaling import describe_run, journal_of, watch
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
@@ -86,7 +86,7 @@ async def test_history_is_found(tmp_path: Path, addresses: str, saved_id: str, e
     await record(tmp_path / "profile-prod.journal", "prod:1", NOW_S - DAY_S)
     for name in ("demo-1", "a-damaged-20261229T101010"):
         shutil.copy(default, tmp_path / f"{name}.journal")
-    assert choose_history(parse_key([addresses], saved_id), default).path.stem == expected
+    assert choose_journal(parse_key([addresses], saved_id), default).path.stem == expected
 
 
 def describe(path: Path, **metadata: str) -> None:
@@ -156,7 +156,7 @@ async def test_closed_journals_expire_once_date_is_confirmed(tmp_path: Path) -> 
 
     def ages_in_days() -> dict[str, int]:
         apply_retention(tmp_path, NOW_S * NS, 7 * DAY_S)
-        return {history.path.stem: (NOW_S - history.first_ns // NS) // DAY_S for history in list_histories(tmp_path)}
+        return {history.path.stem: (NOW_S - history.first_ns // NS) // DAY_S for history in list_journals(tmp_path)}
 
     assert ages_in_days() == {"old": 10, "noted": 10, "open": 10, "mixed": 10, aside: 10}  # the clock may be wrong
     await record(tmp_path / "mixed.journal", length_s=3_700)
@@ -253,7 +253,7 @@ async def test_recording_after_damage_uses_new_journal(table: str, tmp_path: Pat
     with opened(path) as reader:
         rows = rows_of(read_timeline(reader))
     assert [row.type for row in rows] == ["start", "error"]
-    assert [is_set_aside(history.path) for history in list_histories(tmp_path)].count(True) == 1
+    assert [is_set_aside(history.path) for history in list_journals(tmp_path)].count(True) == 1
 
 
 @pytest.mark.slow
@@ -278,8 +278,8 @@ async def test_added_address_and_date_mismatch_are_stored(tmp_path: Path) -> Non
         assert monitors[0].reconfigure(
             ClusterConfig("prod", parse_addresses(f"{server.url},localhost:1"), Credentials())
         )
-        await until(lambda: parse_key(["localhost:1"]).places < list_histories(tmp_path)[0].key.places)
-        await until(lambda: list_histories(tmp_path)[0].about.get("clock_differs"))
+        await until(lambda: parse_key(["localhost:1"]).places < list_journals(tmp_path)[0].key.places)
+        await until(lambda: list_journals(tmp_path)[0].about.get("clock_differs"))
         watching.cancel()
 
 
@@ -345,7 +345,7 @@ async def test_command_mentions_only_relevant_older_history(journals: Path, caps
 async def test_new_history_skips_damaged_and_unknown_files(tmp_path: Path) -> None:
     zero_page(default := await record(tmp_path / "a.journal", "other:1"), "chunk")
     open_journal(tmp_path / "a_2.journal").close()
-    assert choose_history(parse_key(["localhost:1"]), default).path.stem == "a_3"
+    assert choose_journal(parse_key(["localhost:1"]), default).path.stem == "a_3"
 
 
 @asynccontextmanager
@@ -363,7 +363,7 @@ async def test_history_is_renamed_only_with_saved_cluster(tmp_path: Path, saved_
         pass
     async with recording(ClusterConfig("other name", addresses, Credentials(), saved_id=saved_id), tmp_path):
         pass
-    (history,) = list_histories(tmp_path)
+    (history,) = list_journals(tmp_path)
     assert history.about["cluster"] == name
     assert history.key.owner == parse_key([], "p").owner
 
@@ -388,7 +388,7 @@ async def test_date_is_suspect_only_if_no_server_agrees(
             driver.text(node, PING_FRAME, Kind.SENT)
             driver.frame(node, "pong", None, timestamp=format_timestamp(driver.now_ns + days * DAY_S * NS))
         monitor.apply(*driver.observations, tick(driver.now_ns))
-    assert list_histories(tmp_path)[0].about["clock_differs"] == differs
+    assert list_journals(tmp_path)[0].about["clock_differs"] == differs
 
 
 async def test_damaged_history_by_address_is_replaced_in_place(tmp_path: Path) -> None:
@@ -396,4 +396,4 @@ async def test_damaged_history_by_address_is_replaced_in_place(tmp_path: Path) -
     zero_page(path, "chunk")
     async with recording(ClusterConfig("localhost:1", parse_addresses("localhost:1"), Credentials()), tmp_path):
         pass
-    assert [history.about["cluster"] for history in list_histories(tmp_path)] == ["prod", "prod"]
+    assert [history.about["cluster"] for history in list_journals(tmp_path)] == ["prod", "prod"]

@@ -22,9 +22,9 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.rate_limit import (
-    MAX_FOUND_SESSIONS,
+    MAX_DISCOVERED_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
-    TRIES_PER_MINUTE,
+    PROBES_PER_MINUTE,
     FixedWindowLimiter,
     journal_bytes,
 )
@@ -154,19 +154,19 @@ async def test_member_churn_opens_limited_sessions(harness: Watched, caplog: pyt
         harness.sessions[0].options.on_members({f"n{n}": parse_address(f"etcd://127.0.0.1:{n}") for n in numbers})
 
     find(range(100, 130))
-    assert len(harness.sessions) == 1 + MAX_FOUND_SESSIONS
+    assert len(harness.sessions) == 1 + MAX_DISCOVERED_SESSIONS
     find(range(200, 230))
     find(range(300, 330))
     assert len(harness.sessions) == 1 + NEW_SESSIONS_PER_MINUTE
     assert len(caplog.messages) == 2  # one for each limit
     harness.now_ns += MINUTE_NS
     find(range(300, 330))
-    assert len(harness.sessions) == 1 + NEW_SESSIONS_PER_MINUTE + MAX_FOUND_SESSIONS
+    assert len(harness.sessions) == 1 + NEW_SESSIONS_PER_MINUTE + MAX_DISCOVERED_SESSIONS
 
 
 async def test_sessions_share_address_attempt_limit(harness: Watched) -> None:
-    decisions = [harness.sessions[0].options.may_try() for _try in range(TRIES_PER_MINUTE + 1)]
-    assert decisions == [True] * TRIES_PER_MINUTE + [False]
+    decisions = [harness.sessions[0].options.may_try() for _try in range(PROBES_PER_MINUTE + 1)]
+    assert decisions == [True] * PROBES_PER_MINUTE + [False]
 
 
 @pytest.mark.slow

@@ -14,7 +14,7 @@ from helios_desktop.core.model.observation import ConnectionChange, tick
 from helios_desktop.core.model.times import RangeNs, TimeBounds
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.sources.helios.reader import ReaderState
-from helios_desktop.etcd.live.reader import EtcdMemory
+from helios_desktop.etcd.live.reader import EtcdReaderState
 from helios_protocol.timestamps import DurationNs, EpochNs, OffsetNs, TimeKind
 
 
@@ -47,7 +47,7 @@ def unclear_fields(annotation: object, seen: set[type]) -> Iterator[str]:
         yield from unclear_fields(field, seen)
 
 
-@pytest.mark.parametrize("root", [ClusterState, ReaderState, EtcdMemory, Alerts, SentAlert, ConnectionChange])
+@pytest.mark.parametrize("root", [ClusterState, ReaderState, EtcdReaderState, Alerts, SentAlert, ConnectionChange])
 def test_all_nanosecond_fields_are_annotated(root: type) -> None:
     assert list(unclear_fields(root, set())) == []
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.recordings.example import write_example
-from helios_desktop.core.recordings.loader import version_remark
+from helios_desktop.core.recordings.loader import version_notice
 
 
 def test_example_shows_resolved_slow_disk(tmp_path: Path) -> None:
@@ -13,4 +13,4 @@ def test_example_shows_resolved_slow_disk(tmp_path: Path) -> None:
     assert incident.main.is_probable is False
     assert incident.until_ns is not None
     with opened(tmp_path / "example.helios") as reader:
-        assert not version_remark(reader)
+        assert not version_notice(reader)

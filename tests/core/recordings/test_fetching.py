@@ -67,7 +67,7 @@ class Pair:
             writer = Writer(connection)
             began_ns = now_ns - NS
             attempt = blank_projection(began_ns, max(began_ns // 1_000, writer.last_event + 1))
-            writer.begin_run(began_ns, attempt.log.end, "0.1.0", FOLD_VERSION, unended="killed")
+            writer.begin_run(began_ns, attempt.log.end, "0.1.0", FOLD_VERSION, crash_gap="killed")
             connecting = connection_observation("gateway", 0, began_ns, ConnectionChange(Phase.CONNECTING))
             writer.write([attempt.apply(connecting), attempt.apply(tick(began_ns + 1))])
             local_projection = ClusterProjection(

@@ -7,14 +7,14 @@ import pytest
 from helios_desktop.core.journal.database import create_recording
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
-from helios_desktop.core.recordings.seek import EmptyError
+from helios_desktop.core.recordings.seek import EmptyRecordingError
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.recordings import NODES, begin, go_on
 
 
 async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeCluster) -> None:
     create_recording(tmp_path / "a.helios").close()
-    with pytest.raises(EmptyError):
+    with pytest.raises(EmptyRecordingError):
         await open_replay(tmp_path / "a.helios", fake.monitor.config)
 
 

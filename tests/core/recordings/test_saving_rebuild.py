@@ -12,7 +12,7 @@ from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.recordings.loader import version_remark
+from helios_desktop.core.recordings.loader import version_notice
 from helios_desktop.core.recordings.saving import rebuild, save
 from tests.core.journal.life import CREATED_NS, NS, kept_in, life, record
 from tests.support.cancelling import cancelled_if
@@ -51,10 +51,10 @@ def test_older_reducer_version_is_detected_and_rebuilt(original: Path, tmp_path:
         connection.execute("UPDATE checkpoint SET fold = ?, state = x'00'", (FOLD_VERSION - 1,))
         connection.execute("DELETE FROM event")
     with JournalReader(older) as reader:
-        assert version_remark(reader)
+        assert version_notice(reader)
     rebuild(older, target, CREATED_NS)
     with JournalReader(target) as reader:
-        assert not version_remark(reader)
+        assert not version_notice(reader)
     assert kept_in(target) == kept_in(original)
 
 

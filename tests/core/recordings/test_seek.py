@@ -13,7 +13,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.seek import (
-    EmptyError,
+    EmptyRecordingError,
     members_at,
     position_at,
     read_related_events,
@@ -99,7 +99,7 @@ async def test_journal_without_observations_has_an_empty_state(tmp_path: Path) -
 
 async def test_recording_without_a_run_is_empty(tmp_path: Path) -> None:
     create_recording(tmp_path / "a.helios").close()
-    with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
+    with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyRecordingError):
         position_at(reader, 0)
 
 
@@ -128,7 +128,7 @@ async def test_state_at_a_time_contains_its_own_time(path: Path) -> None:
 
 async def test_empty_recording_has_no_state(tmp_path: Path) -> None:
     create_recording(tmp_path / "a.helios").close()
-    with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyError):
+    with JournalReader(tmp_path / "a.helios") as reader, pytest.raises(EmptyRecordingError):
         state_at_time(reader, 0)
 
 

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.sources.address_parser import LinkError, address_in, is_link, parse_address
+from helios_desktop.core.sources.address_parser import LinkError, is_link, parse_address, parse_link
 
 
 @pytest.mark.parametrize(
@@ -17,7 +17,7 @@ from helios_desktop.core.sources.address_parser import LinkError, address_in, is
     ],
 )
 def test_link_contains_an_address(link: str, address: str) -> None:
-    assert address_in(link) == address
+    assert parse_link(link) == address
 
 
 @pytest.mark.parametrize(
@@ -47,14 +47,14 @@ def test_link_contains_an_address(link: str, address: str) -> None:
 def test_invalid_links_are_rejected_without_repeating_them(link: str) -> None:
     assert is_link(link)
     with pytest.raises(LinkError, match="Invalid link") as raised:
-        address_in(link)
+        parse_link(link)
     assert "s3cret" not in str(raised.value)
 
 
 @given(st.text().map("helios://".__add__))
 def test_any_link_is_a_plain_address_or_rejected(link: str) -> None:
     try:
-        address = address_in(link)
+        address = parse_link(link)
     except LinkError:
         return
     assert parse_address(address).path == ""

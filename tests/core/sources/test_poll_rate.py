@@ -36,7 +36,9 @@ def test_stable_clusters_are_throttled_first(level: float, least: int, is_stable
     paces = [PollRate(least, number / 4) for number in range(4)]
     for poll_rate in paces:
         poll_rate.follow(level, 0, is_stable=is_stable)
-    assert [poll_rate.slowdown for poll_rate in paces] == [poll_rate.promised for poll_rate in paces] == slowdowns
+    assert (
+        [poll_rate.slowdown for poll_rate in paces] == [poll_rate.reported_slowdown for poll_rate in paces] == slowdowns
+    )
 
 
 def test_faster_rate_is_promised_after_reports_arrive() -> None:
@@ -44,7 +46,7 @@ def test_faster_rate_is_promised_after_reports_arrive() -> None:
     slowdowns = []
     for at_s, level in ((0, 2), (1, 0), (9, 0), (17, 0)):
         poll_rate.follow(level, at_s * NS, is_stable=True)
-        slowdowns.append((poll_rate.slowdown, poll_rate.promised))
+        slowdowns.append((poll_rate.slowdown, poll_rate.reported_slowdown))
     assert slowdowns == [(4, 4), (1, 4), (1, 4), (1, 1)]
 
 

@@ -142,7 +142,7 @@ async def observe(rounds: list[dict[Any, str]]) -> tuple[list[Observation], dict
                 except CallError as error:
                     session._on_failure(error.failure)
                 await session._read_metrics(link)
-                addresses = await link.finder.find(session._members, "1", is_front=False)
+                addresses = await link.finder.find(session._members, "1", is_balancer=False)
                 del waiting[0]
     return observations, {f"n{member_id}": address for member_id, address in addresses.items()}
 
@@ -218,7 +218,7 @@ async def test_year_9999_expiry_survives_checkpoint_and_clock_change() -> None:
 
 
 async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
-    for limit in ("MAX_STATE_BYTES", "_SHORTENED_BYTES"):
+    for limit in ("MAX_STATE_BYTES", "_TRUNCATE_AT_BYTES"):
         monkeypatch.setattr(checkpoint, limit, 1_000_000)
     observations, _members = await observe([USUAL | {Call.STATUS: USUAL[Call.STATUS] + " " * 10**6}])
     projection = blank_projection(START_NS)

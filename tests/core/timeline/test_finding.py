@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.timeline.fault_rows import end_words
+from helios_desktop.core.timeline.fault_rows import end_label
 from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from tests.support.etcd import captures
@@ -51,7 +51,7 @@ def test_row_is_found_by_each_word_and_by_its_sentence(
         for timeline in (stored_timeline, followed(observations, every=100)):
             keys_by_text = defaultdict(set)
             for row in rows_of(timeline, Query(kinds)):
-                for text in (*row.text.split(), row.text, row.kind.label, end_words(row)):
+                for text in (*row.text.split(), row.text, row.kind.label, end_label(row)):
                     keys_by_text[text].add(row.key)
             assert keys_by_text
 

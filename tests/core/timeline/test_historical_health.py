@@ -92,5 +92,5 @@ def test_everything_agrees_on_random_faults(seed: int) -> None:
 @pytest.mark.parametrize("seed", range(5))
 def test_demo_is_consistent_despite_late_spike_detection(seed: int) -> None:
     simulation = Simulation(seed=seed, nodes=3, is_stable=True)
-    history = DemoHistory(simulation, now_ns=lambda: 1_800_000_000 * NS, speed=1, on_present=lambda: None)
+    history = DemoHistory(simulation, now_ns=lambda: 1_800_000_000 * NS, speed=1, on_live=lambda: None)
     assert count_corrections(list(history.observations)) > 0

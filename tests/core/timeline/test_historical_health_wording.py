@@ -12,7 +12,7 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Certainty, FindingSpan
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.timeline.historical_health import HistoricalHealth, doubts, historical_health
+from helios_desktop.core.timeline.historical_health import HistoricalHealth, health_caveats, historical_health
 from helios_desktop.core.timeline.row import Row, RowKind
 from tests.core.timeline.periods import fault, outage, period
 from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, three_live
@@ -158,9 +158,9 @@ def test_caveats_are_limited_to_time_range() -> None:
     rows += [period("latency_rise", 1, 5), period("latency_rise", 50, 55)]
 
     def between(since_s: int, until_s: int) -> str:
-        return plain_numbers("; ".join(doubts(rows, EventFilter(since_ns=since_s * NS, until_ns=until_s * NS))))
+        return plain_numbers("; ".join(health_caveats(rows, EventFilter(since_ns=since_s * NS, until_ns=until_s * NS))))
 
-    assert plain_numbers("; ".join(doubts(rows))) == between(0, 60)
+    assert plain_numbers("; ".join(health_caveats(rows))) == between(0, 60)
     assert between(0, 60) == "No data for 30 s; A connection was down once, for 10 s; Latency rose sharply 2 times"
     assert between(25, 26) == "No data for 1 s"
     assert between(40, 50) == ""

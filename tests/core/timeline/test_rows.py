@@ -13,11 +13,11 @@ from helios_desktop.core.journal.appender import add_note
 from helios_desktop.core.journal.events import event_columns as stored_row
 from helios_desktop.core.journal.notes import Note, new_note
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.change_text import is_worded_with
+from helios_desktop.core.model.change_text import matches_unindexed_word
 from helios_desktop.core.model.event_filter import EventFilter, tokens
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.system.threads import is_cancelled
-from helios_desktop.core.timeline.derived_rows import CONTEXT_TYPES
+from helios_desktop.core.timeline.derived_rows import DERIVED_ROW_TYPES
 from helios_desktop.core.timeline.grouping import day_heading, group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind, event_row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
@@ -107,9 +107,11 @@ def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path
     driver = ReducerDriver()
     for observation in observations:
         driver.see(observation)
-    for event in (event for event in driver.events if event.type not in CONTEXT_TYPES):
+    for event in (event for event in driver.events if event.type not in DERIVED_ROW_TYPES):
         stored_tokens = set(tokens(" ".join(map(str, astuple(stored_row(0, 0, event))[3:9]))))
-        assert all(is_worded_with(event.type, word) for word in set(tokens(event_row(0, event).text)) - stored_tokens)
+        assert all(
+            matches_unindexed_word(event.type, word) for word in set(tokens(event_row(0, event).text)) - stored_tokens
+        )
 
 
 @pytest.mark.slow

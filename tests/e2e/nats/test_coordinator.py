@@ -29,7 +29,7 @@ from helios_desktop.service.recorder.nats import shared_cluster
 from helios_desktop.service.recorder.nats.connection_config import NatsConfig
 from helios_desktop.service.recorder.nats.coordinator import Coordinator
 from helios_desktop.service.recorder.nats.shared_cluster import SharedCluster
-from helios_desktop.service.recorder.overload import Overload
+from helios_desktop.service.recorder.overload import OverloadController
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
@@ -158,7 +158,7 @@ async def test_undelivered_alert_and_history_survive_a_move(recorders: Recorders
 
 
 async def test_all_alert_during_nats_hang_then_rebalance(recorders: Recorders, server: NatsServer) -> None:
-    healths = [RecorderHealth({"orders": cluster}, Overload()) for cluster in recorders.tasks]
+    healths = [RecorderHealth({"orders": cluster}, OverloadController()) for cluster in recorders.tasks]
     clusters = await recorders.divided()
     await until(lambda: all(health.is_ready() for health in healths))
     server.send(signal.SIGSTOP)

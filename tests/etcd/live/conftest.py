@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.etcd.live import certificate_watch, session
+from helios_desktop.etcd.live import certificate_poller, session
 
 
 @pytest.fixture
@@ -10,5 +10,5 @@ def short_periods(monkeypatch: pytest.MonkeyPatch) -> None:
     """Poll 50 times as often."""
     monkeypatch.setattr(session, "STATUS_PERIOD_NS", 20_000_000)
     monkeypatch.setattr(session, "METRICS_PERIOD_NS", 40_000_000)
-    monkeypatch.setattr(certificate_watch, "RETRY_CERTIFICATE_NS", 1_200_000_000)
+    monkeypatch.setattr(certificate_poller, "RETRY_CERTIFICATE_NS", 1_200_000_000)
     monkeypatch.setattr(session, "FIRST_SEARCH_PAUSE_NS", 40_000_000)

@@ -5,7 +5,7 @@ import pytest
 from helios_desktop.core.model.member_report import Capabilities
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.etcd.live.etcdctl import advice_programs, etcdctl_options, with_user
+from helios_desktop.etcd.live.etcdctl import command_placeholders, etcdctl_options, with_user
 
 
 @pytest.mark.parametrize(
@@ -18,5 +18,5 @@ from helios_desktop.etcd.live.etcdctl import advice_programs, etcdctl_options, w
 )
 def test_etcdctl_gets_endpoint_and_minimal_options(address: Address, options: str) -> None:
     access = with_user(ToolAccess(etcdctl_options(address, "/ca", "/both", "", skips_verify=False)), "ada")
-    command = advice_programs(Capabilities(tool=access), "")["etcdctl"]
+    command = command_placeholders(Capabilities(tool=access), "")["etcdctl"]
     assert command == f'env -i PATH="$PATH" etcdctl{options} --user=ada'

@@ -20,5 +20,5 @@ async def test_no_address_is_tried_beyond_the_limit() -> None:
         member = Member("1", "a", tuple(f"http://127.0.0.1:{port}" for port in ports))
         endpoint = Endpoint(parse_address("etcd://127.0.0.1:1"), Credentials())
         finder = MemberFinder(endpoint, Connector(endpoint), iter([True, False]).__next__)
-        await finder.find(MemberList(members=(member,)), "1", is_front=False)
+        await finder.find(MemberList(members=(member,)), "1", is_balancer=False)
     assert attempts == [1]

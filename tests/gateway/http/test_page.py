@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.service.overview import WatchedSimulation
+from helios_desktop.service.overview import MonitoredSimulation
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.faults import Start, Stop
@@ -51,7 +51,7 @@ class Route:
                 writer.write(data)
 
 
-class NamedByAnAttacker(WatchedSimulation):
+class NamedByAnAttacker(MonitoredSimulation):
     """A cluster whose names contain HTML."""
 
     def overview(self) -> dict[str, Any]:
@@ -62,9 +62,9 @@ class NamedByAnAttacker(WatchedSimulation):
 
 
 @pytest.fixture
-def cluster(request: pytest.FixtureRequest) -> WatchedSimulation:
-    kind = getattr(request, "param", WatchedSimulation)
-    simulation: WatchedSimulation = kind(Simulation(seed=7, is_stable=True), now_ns=time.time_ns)
+def cluster(request: pytest.FixtureRequest) -> MonitoredSimulation:
+    kind = getattr(request, "param", MonitoredSimulation)
+    simulation: MonitoredSimulation = kind(Simulation(seed=7, is_stable=True), now_ns=time.time_ns)
     return simulation
 
 
@@ -74,9 +74,9 @@ def route() -> Route:
 
 
 @pytest.fixture
-async def page(cluster: WatchedSimulation, route: Route, tmp_path: Path) -> AsyncIterator[Page]:
+async def page(cluster: MonitoredSimulation, route: Route, tmp_path: Path) -> AsyncIterator[Page]:
     """The page of a gateway, before the login."""
-    billing = WatchedSimulation(Simulation(seed=7, nodes=1, is_stable=True), now_ns=time.time_ns)
+    billing = MonitoredSimulation(Simulation(seed=7, nodes=1, is_stable=True), now_ns=time.time_ns)
     gateway = Gateway({"orders": cluster, "billing": billing}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with (
         gateway.serving(),
@@ -97,7 +97,7 @@ async def log_in(page: Page, username: str = "admin", password: str = "admin123"
     await page.run("document.querySelector('#login button').click()")
 
 
-async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Page) -> None:
+async def test_page_shows_the_cluster_live(cluster: MonitoredSimulation, page: Page) -> None:
     await log_in(page)
     await page.until("document.getElementById('headline').textContent === 'Healthy'")
     assert await page.run("document.querySelectorAll('#members li').length") == 3
@@ -113,16 +113,16 @@ async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Pag
 
 
 async def test_page_shows_gateway_problems(
-    cluster: WatchedSimulation, page: Page, monkeypatch: pytest.MonkeyPatch
+    cluster: MonitoredSimulation, page: Page, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     overview = cluster.overview
     problems = {"problems": "Not recording: Disk full."}
-    monkeypatch.setattr(cluster.extras.streams[0], "_describe", lambda: overview() | problems)
+    monkeypatch.setattr(cluster.extensions.streams[0], "_describe", lambda: overview() | problems)
     await log_in(page)
     await page.until("document.getElementById('problems').innerText === 'Not recording: Disk full.'")
 
 
-async def test_unchanged_advice_is_not_sent_again(cluster: WatchedSimulation, page: Page) -> None:
+async def test_unchanged_advice_is_not_sent_again(cluster: MonitoredSimulation, page: Page) -> None:
     await page.run(COUNT_SOCKETS)
     await log_in(page)
     await page.until(IS_LIVE)
@@ -132,7 +132,7 @@ async def test_unchanged_advice_is_not_sent_again(cluster: WatchedSimulation, pa
     await page.until("window.last && !last.advice && !!document.querySelector('#incidents .step')")
 
 
-async def test_durations_match_gateway(cluster: WatchedSimulation, page: Page) -> None:
+async def test_durations_match_gateway(cluster: MonitoredSimulation, page: Page) -> None:
     await log_in(page)
     await page.until("document.getElementById('headline').textContent === 'Healthy'")
     await cluster.apply(Stop("node3"))
@@ -264,7 +264,9 @@ async def test_rejected_token_is_renewed_at_a_reconnect(page: Page) -> None:
     await page.until(f"sessionStorage.getItem('helios-refresh-token') !== '{before}' && {IS_LIVE}")
 
 
-async def test_demo_is_monitored_before_page_opens(cluster: WatchedSimulation, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_demo_is_monitored_before_page_opens(
+    cluster: MonitoredSimulation, monkeypatch: pytest.MonkeyPatch
+) -> None:
     overviews = asyncio.Queue[dict[str, Any]]()
     overview = cluster.overview
     monkeypatch.setattr(cluster, "overview", lambda: overviews.put_nowait(overview()))

@@ -58,7 +58,7 @@ class Fetcher:
 @pytest.fixture
 async def fetcher() -> AsyncIterator[Fetcher]:
     cluster = ThreeParts(Simulation(seed=1, nodes=1, is_stable=True), now_ns=time.time_ns)
-    cluster.files, cluster.extras = [], BackendExtensions(write_recording=cluster.write_recording)
+    cluster.files, cluster.extensions = [], BackendExtensions(write_recording=cluster.write_recording)
     gateway = Gateway({"": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0))
     async with gateway.serving(), aiohttp.ClientSession(gateway.ports["node1"].url) as http:
         yield Fetcher(http, await log_in(gateway.ports["node1"].url), cluster.files)

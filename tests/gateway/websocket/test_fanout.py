@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from helios_gateway.admission.limits import Limits
 from helios_gateway.metrics.counters import Metrics
 from helios_gateway.websocket.client import Client
-from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.envelopes import EnvelopeEncoder
 from helios_gateway.websocket.fanout import Channel
 from helios_protocol.message_types import topic_of
 from helios_protocol.topics import Topic
@@ -75,7 +75,7 @@ class _Reader:
 
 async def run_steps(steps: list[Any]) -> None:
     """Apply the steps to three slow readers, while a fourth keeps up and must never lose a message."""
-    envelopes = Envelopes("boot", lambda: 0)
+    envelopes = EnvelopeEncoder("boot", lambda: 0)
     metrics = Metrics()
     channel = Channel(envelopes, Limits(unsent_bytes=MAX_UNSENT_BYTES), metrics)
     fast_reader, *slow_readers = all_readers = [_Reader() for _ in range(4)]
@@ -124,7 +124,7 @@ def test_messages_are_delivered_or_reported_lost(steps: list[Any]) -> None:
 
 
 def test_replay_fails_after_eviction() -> None:
-    channel = Channel(Envelopes("boot", lambda: 0), Limits(ring_messages=2), Metrics())
+    channel = Channel(EnvelopeEncoder("boot", lambda: 0), Limits(ring_messages=2), Metrics())
     client = _Reader().client
     for _ in range(4):
         channel.publish("error", {})

@@ -27,7 +27,7 @@ from helios_gateway.metrics.counters import Metrics
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from helios_gateway.websocket.client import Client
-from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.envelopes import EnvelopeEncoder
 from helios_gateway.websocket.fanout import ResumePoint
 from helios_gateway.websocket.hub import Hub
 from helios_protocol.messages import PeerChange
@@ -91,10 +91,10 @@ class _Harness:
         self.ticker = _TickerStream()
         self.metrics = Metrics()
         cluster = SimulatedCluster(Simulation(seed=1, is_stable=True), now_ns=lambda: 0)
-        cluster.extras = BackendExtensions(
+        cluster.extensions = BackendExtensions(
             (self.resumable, self.ticker), on_demand=lambda: self.demands.append(self.second)
         )
-        self.hub = Hub(cluster, auth, Envelopes("boot", lambda: 0), limits, self.metrics)
+        self.hub = Hub(cluster, auth, EnvelopeEncoder("boot", lambda: 0), limits, self.metrics)
         self.tasks = [asyncio.create_task(self.hub.run())]
 
     def join(self, audience: Audience, since: ResumePoint | None = None) -> _Peer:

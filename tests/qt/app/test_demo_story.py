@@ -67,7 +67,7 @@ async def test_graphs_stay_full_and_keep_the_faults_for_a_minute(host: WindowHos
     charts = host.window.panels.charts
     await host.start_demo()
     await until(lambda: not drawn(charts).is_loading and samples(charts))
-    first_s, _last_s = charts.known_s
+    first_s, _last_s = charts.data_range_s
     assert charts.scale.since_ns / NS >= first_s
 
     for later_s, length_s in ((0, 300), (60, 300), (300, 600)):

@@ -18,12 +18,12 @@ from tests.support.waiting import until
 pytestmark = pytest.mark.slow
 
 
-async def sign_in(window: MainWindow, name: str) -> None:
+async def log_in(window: MainWindow, name: str) -> None:
     await until(lambda: isinstance(QApplication.activeModalWidget(), ConnectDialog))
     dialog = QApplication.activeModalWidget()
     header = window.panels.header
     assert isinstance(dialog, ConnectDialog)
-    await until(header.sign_in.isVisible)
+    await until(header.log_in.isVisible)
     assert header.cluster.text() == name
     assert dialog.form.username.text() == USERNAME
     fill(dialog.form.password, PASSWORD)
@@ -42,13 +42,13 @@ async def test_prompts_for_password_and_keeps_subscriptions(
         name = name or server.url.removeprefix("http://")
         last.write(LastSession((LastCluster(is_shown=True), LastCluster(cluster))))
         async with start() as window:
-            await sign_in(window, name)
+            await log_in(window, name)
             button = window.panels.header.subscriptions
             click(button)
             click(button.popover.switches[Topic.LATENCY])
             press(button.popover, "Esc")
         async with start() as window:
-            await sign_in(window, name)
+            await log_in(window, name)
             button = window.panels.header.subscriptions
             banner = window.panels.banner
             assert button.topics == ALL_TOPICS - {Topic.LATENCY}
@@ -76,8 +76,8 @@ async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: 
         last.write(LastSession(tuple(map(LastCluster, clusters))))
         async with start() as window:
             banner = window.panels.banner
-            await sign_in(window, first)
+            await log_in(window, first)
             await until(lambda: banner.text == f"Not monitored until you log in: {second}.")
             click(banner.go_to)
-            await sign_in(window, second)
+            await log_in(window, second)
             assert "Not monitored" not in banner.text

@@ -16,7 +16,7 @@ from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.startup import StartOptions, _resolve_cluster
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.question_dialog import QuestionDialog
+from helios_desktop.qt.connect.password_dialog import PasswordDialog
 from tests.support.qt.user import choose_action, click, opened
 from tests.support.waiting import until
 
@@ -103,7 +103,7 @@ def test_a_request_is_decoded_unchanged() -> None:
 async def test_first_launch_prompts_for_missing_password(host: WindowHost, program: ClusterManager) -> None:
     source = ResolvedSource(SourceOptions(name="b"))
     resolving = asyncio.create_task(_resolve_cluster(StartOptions(request_for("b"), source.resolve, None, None), host))
-    dialog = await opened(host.window, QuestionDialog)
+    dialog = await opened(host.window, PasswordDialog)
     dialog.secret.setText("typed")
     click(dialog.accept_button)
     await host.connect(await resolving)

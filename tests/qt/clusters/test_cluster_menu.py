@@ -5,7 +5,7 @@ from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.qt.clusters.cluster_menu import state_of
+from helios_desktop.qt.clusters.cluster_menu import cluster_status
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
 from tests.support.fakes import FakeCluster
@@ -26,4 +26,4 @@ async def test_menu_lists_open_then_saved_clusters(window: MainWindow) -> None:
 
 
 def test_cluster_without_a_monitor_yet_is_connecting(fake: FakeCluster) -> None:
-    assert state_of(OpenCluster(fake.monitor.config, None)) == (Health.UNKNOWN, "Connecting…")
+    assert cluster_status(OpenCluster(fake.monitor.config, None)) == (Health.UNKNOWN, "Connecting…")

@@ -25,7 +25,7 @@ from helios_desktop.qt.commands.actions import (
     needs_history,
     plain_title,
 )
-from helios_desktop.qt.commands.commands import MENUS, Commands, Menus, shown_keys
+from helios_desktop.qt.commands.commands import MENUS, Commands, Menus, format_shortcut
 from tests.support.qt import user
 
 LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
@@ -135,9 +135,9 @@ def test_shortcuts_work_if_the_menu_bar_is_hidden(driver: CommandsDriver) -> Non
 
 def test_a_tool_tip_has_keys_and_reason(driver: CommandsDriver) -> None:
     driver.commands.explain(driver.button, "one.again")
-    assert driver.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})\nNo cluster is open."
+    assert driver.button.toolTip() == f"Reconnect ({format_shortcut('Ctrl+R')})\nNo cluster is open."
     driver.commands.set_context(LIVE)
-    assert driver.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})"
+    assert driver.button.toolTip() == f"Reconnect ({format_shortcut('Ctrl+R')})"
 
 
 def test_menus_reflect_actions_and_checked_state(driver: CommandsDriver) -> None:

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.qt.commands.palette_entries import Titles, normalize, time_entries
+from helios_desktop.qt.commands.palette_entries import TitleIndex, normalize, time_entries
 from helios_protocol.timestamps import NS
 
 TITLES = [
@@ -28,7 +28,7 @@ titles = st.lists(st.text(max_size=30).map(str.strip).filter(bool), min_size=1, 
 
 
 def found(query: str, *, recent: dict[int, int] | None = None) -> list[str]:
-    return [TITLES[match.title_index] for match in Titles([(title, "") for title in TITLES]).find(query, recent)]
+    return [TITLES[match.title_index] for match in TitleIndex([(title, "") for title in TITLES]).find(query, recent)]
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_letters_must_follow_the_beginning_of_a_word() -> None:
 
 
 def test_beginning_of_a_word_ranks_before_inner_letters() -> None:
-    choices = Titles([("Save as picture", ""), ("Copy the data as picture", ""), ("Spin", "")])
+    choices = TitleIndex([("Save as picture", ""), ("Copy the data as picture", ""), ("Spin", "")])
     assert [match.title_index for match in choices.find("sp")] == [2, 0]
     assert [match.title_index for match in choices.find("pic")] == [0, 1]
 
@@ -70,7 +70,7 @@ def test_recently_used_titles_come_first() -> None:
 
 
 def test_keywords_match_word_prefixes() -> None:
-    choices = Titles([("Dark", "Theme night"), ("Light", "Theme"), ("Their view", "View")])
+    choices = TitleIndex([("Dark", "Theme night"), ("Light", "Theme"), ("Their view", "View")])
     assert [match.title_index for match in choices.find("the")] == [2, 0, 1]
     assert [match.title_index for match in choices.find("night")] == [0]
     assert choices.find("ight") == []
@@ -82,18 +82,18 @@ def test_keywords_match_word_prefixes() -> None:
 def test_exact_title_ranks_first(known: list[str], data: st.DataObject) -> None:
     query = data.draw(st.sampled_from(known))
     recent = data.draw(st.dictionaries(st.integers(0, len(known) - 1), st.integers(0, 9)))
-    first = Titles([(title, "View") for title in known]).find(query, recent)[0]
+    first = TitleIndex([(title, "View") for title in known]).find(query, recent)[0]
     assert normalize(known[first.title_index]) == normalize(query)
 
 
 @given(titles, st.text("abcdenotßé1", min_size=1, max_size=3))
 def test_highlights_match_query(known: list[str], word: str) -> None:
-    for index, letters in Titles([(title, "") for title in known]).find(word):
+    for index, letters in TitleIndex([(title, "") for title in known]).find(word):
         assert "".join(normalize(known[index])[at] for at in sorted(letters)) == normalize(word)
 
 
 def test_ranking_title_then_keyword_then_substring() -> None:
-    choices = Titles([("Restart a process", ""), ("Open a recording…", "replay"), ("Incident report…", "")])
+    choices = TitleIndex([("Restart a process", ""), ("Open a recording…", "replay"), ("Incident report…", "")])
     assert [match.title_index for match in choices.find("rep")] == [2, 1, 0]
 
 

@@ -40,7 +40,7 @@ class DialogDriver:
             self.window,
             self.tasks,
             known=known,
-            stored_login=None if known is None else StoredCredentials(Credentials()),
+            stored_credentials=None if known is None else StoredCredentials(Credentials()),
             run_check=run_check or self._run,
         )
         self.form, self.test = self.dialog.form, self.dialog.test

@@ -153,7 +153,11 @@ def test_edit_requires_name_but_no_login(qtbot: QtBot, host: FakeHost) -> None:
     window = QWidget()
     qtbot.addWidget(window)
     dialog = ConnectDialog(
-        host.saved_clusters, window, Tasks(), known=existing_cluster, stored_login=StoredCredentials(Credentials())
+        host.saved_clusters,
+        window,
+        Tasks(),
+        known=existing_cluster,
+        stored_credentials=StoredCredentials(Credentials()),
     )
     dialog.show()
 

@@ -224,7 +224,7 @@ def test_node_lanes_default_and_toggle(
     """Node lanes are shown by default if they fit, and can be toggled in any time range."""
     names = [f"node{number}" for number in range(1, nodes + 1)]
     live.frame("node1", "status", {"node_id": "node1", "state": "Leader", "term": 4, "peers": names[1:]})
-    panel.lanes_room_px = height
+    panel.max_lanes_px = height
 
     show(panel.view, live.monitor)
     assert panel.node_lanes == names[:lanes], "lanes are set before the first frame"

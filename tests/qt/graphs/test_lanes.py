@@ -8,9 +8,9 @@ from PySide6.QtGui import QImage
 
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, NoDataSpan
-from helios_desktop.core.graphs.lanes import PartKind
+from helios_desktop.core.graphs.axes import TimeScale
+from helios_desktop.core.graphs.lanes import SegmentKind
 from helios_desktop.core.graphs.periods import GraphPeriod
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.timeline.fault_bars import fault_bars
 from helios_desktop.core.timeline.row import Row
@@ -79,8 +79,8 @@ def test_long_node_name_fits_in_gutter() -> None:
 
 
 @pytest.mark.parametrize("theme", [DARK, LIGHT], ids=["dark", "light"])
-@pytest.mark.parametrize("kind", get_args(PartKind))
-def test_bar_label_contrast(theme: Theme, kind: PartKind) -> None:
+@pytest.mark.parametrize("kind", get_args(SegmentKind))
+def test_bar_label_contrast(theme: Theme, kind: SegmentKind) -> None:
     assert contrast(*bar_colours(theme, kind)) >= 4.5
 
 

@@ -148,7 +148,7 @@ def test_custom_threshold_is_per_cluster(panel: GraphsPanel, live: FakeCluster, 
     assert ("slow above 3.5\xa0ms" in labels(panel)) is True
 
     show(panel.view, FakeCluster(name="Other").monitor)
-    assert not graph(panel).definition.is_own_threshold
+    assert not graph(panel).definition.has_custom_threshold
 
     show(panel.view, live.monitor)
     user.choose_in(actions.menu(graph(panel)), "Threshold")

@@ -16,10 +16,10 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.overview import graph_overview
 from helios_desktop.core.graphs.periods import GraphPeriod
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
@@ -355,7 +355,7 @@ async def test_copy_as_data_and_image(
     assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)\tTime without offset"
     assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0\t2023-11-14 22:13:30.000"
 
-    actions.copy_picture(graph(panel))
+    actions.copy_image(graph(panel))
     image = QGuiApplication.clipboard().image()
     area = panel.drawn[0].area.toRect()
     assert image.width() >= panel.width()
@@ -445,7 +445,7 @@ async def test_live_graphs_load_all_of_yesterday(panel: GraphsPanel, actions: Gr
     show(panel.view, today.monitor)
     placeholders: set[str] = set()
     panel.updated.connect(lambda: placeholders.add(panel.graphs[0].placeholder))
-    await until(lambda: panel.known_s[0] < START_S + 60)
+    await until(lambda: panel.data_range_s[0] < START_S + 60)
 
     for until_s, sample_count in (START_S + 60, 41), (today.now_s, 51):
         panel.range.select(START_S, until_s)
@@ -476,7 +476,7 @@ async def test_initially_empty_journal_is_read_again(view: ViewContext, tmp_path
     scale = TimeScale(fake.now_ns - 60 * NS, fake.now_ns + 60 * NS, 1_000)
 
     loader.request(view, fake.monitor, scale)
-    await until(lambda: not loader._reading_start.is_running)
+    await until(lambda: not loader._start_time_task.is_running)
 
     assert loader.first_ns is None
 
@@ -634,11 +634,11 @@ def test_exported_image_ignores_cursor(panel: GraphsPanel, live: FakeCluster, ac
     run(live, 10)
     run(live, 10, p99_ms=8.0)
     show(panel.view, live.monitor)
-    expected = actions._picture(graph(panel))
+    expected = actions._render_image(graph(panel))
 
     panel.point((START_S + 5) * NS)
 
-    assert actions._picture(graph(panel)) == expected
+    assert actions._render_image(graph(panel)) == expected
 
 
 def test_line_isolation_is_cleared(panel: GraphsPanel, live: FakeCluster) -> None:

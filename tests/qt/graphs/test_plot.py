@@ -11,12 +11,12 @@ from PySide6.QtGui import QImage
 
 from helios_desktop.core.cluster.history.series import RANGE_STATS, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.graphs.bands import Band
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, range_graphs, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Array, Samples
-from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
@@ -125,10 +125,10 @@ def test_min_max_band_handles_zero_and_gaps(highest: float) -> None:
         for stat in RANGE_STATS
     }
     graph = GraphRow(range_graphs(series)[0])
-    data = plot._placed.graph.data
+    data = plot._layout.graph.data
     graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
 
-    plot.draw(GraphLayout(graph, plot._placed.area, plot._placed.style))
+    plot.draw(GraphLayout(graph, plot._layout.area, plot._layout.style))
 
     image = grab_image(plot)
     assert [second for second in range(10) if image.pixelColor(150 + 100 * second, 48) == DARK.background] == [4, 5, 7]
@@ -165,10 +165,10 @@ def test_outage_is_solid_and_red_if_confirmed(is_confirmed: bool) -> None:
 
 def test_threshold_position_on_log_scale() -> None:
     plot = make_plot(np.array([1, 1, 1, 1, 1_000.0]), 4)
-    graph = plot._placed.graph
+    graph = plot._layout.graph
     graph.definition = replace(graph.definition, threshold=10**1.5)
 
-    plot.draw(plot._placed)
+    plot.draw(plot._layout)
     assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
 
     # The curve changes colour where it crosses the threshold.

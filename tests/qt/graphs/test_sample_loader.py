@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import pytest
 
-from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from tests.support.fakes import NS, START_S, FakeCluster, show, strict_tasks, view_of

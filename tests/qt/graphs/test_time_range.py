@@ -14,10 +14,10 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.export.graph_table import graph_table
+from helios_desktop.core.graphs.axes import TimeScale, axis_title, time_ticks
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import GraphPeriod
 from helios_desktop.core.graphs.samples import Samples
-from helios_desktop.core.graphs.time_axis import TimeScale, axis_title, time_ticks
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -213,9 +213,9 @@ def test_dialog_keeps_offset_of_past_dst_range(panel: GraphsPanel) -> None:
     show(panel.view, FakeCluster(start_s=START_S - 29 * 86_400).monitor)
     summer_s = START_S - 30 * 86_400
     range_s = (summer_s, summer_s + 60)
-    known_s = (summer_s - 86_400, START_S)
+    data_range_s = (summer_s - 86_400, START_S)
 
-    RangeDialog(panel, panel.range, range_s, known_s, TimeStyle.LOCAL).accept()
+    RangeDialog(panel, panel.range, range_s, data_range_s, TimeStyle.LOCAL).accept()
 
     assert panel.range.selected == range_s
 
@@ -407,7 +407,7 @@ def test_dialog_labels_fit_long_zone_name(panel: GraphsPanel) -> None:
 
 def test_dialog_requires_data_and_clamps_end(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
-    dialog = RangeDialog(panel, panel.range, (START_S + 60, START_S + 9_000), panel.known_s, TimeStyle.UTC)
+    dialog = RangeDialog(panel, panel.range, (START_S + 60, START_S + 9_000), panel.data_range_s, TimeStyle.UTC)
 
     dialog.accept()
     assert "no data in this range" in dialog.problem.text()

@@ -133,7 +133,7 @@ def test_wrong_password_offers_sign_in(header: Header, view: ViewContext, fake: 
     show(view, fake.monitor)
     header.refresh()
 
-    assert header.sign_in.isVisible()
+    assert header.log_in.isVisible()
     assert not header.reconnect.isVisible()
     assert not header.wait.isVisible()
 

@@ -91,10 +91,10 @@ def test_growing_flood(timeline: Timeline, step: int, monkeypatch: pytest.Monkey
 
     pager = Pager(timeline, query, UTC, page)
 
-    assert pager.held().rows == page.rows
-    assert pager.held().unseen == 3
+    assert pager.frozen().rows == page.rows
+    assert pager.frozen().unseen == 3
     assert "297 times" in page.groups[0].row.subject
-    assert [group.row for group in pager.followed().groups] == [group.row for group in pager.newest().groups]
+    assert [group.row for group in pager.with_new_rows().groups] == [group.row for group in pager.newest().groups]
 
 
 def test_periodic_burst_leaves_no_gap(timeline: Timeline) -> None:
@@ -104,7 +104,7 @@ def test_periodic_burst_leaves_no_gap(timeline: Timeline) -> None:
     rows = timeline.newest(Query(kinds), 4 * step)
     later_query = Query(kinds, EventFilter(since_ns=rows[3 * step - 1].at_ns))
 
-    page = Pager(timeline, later_query, UTC, Page(rows[2 * step :])).followed()
+    page = Pager(timeline, later_query, UTC, Page(rows[2 * step :])).with_new_rows()
 
     assert len(page.rows) >= step
     assert page.rows == rows[: len(page.rows)]

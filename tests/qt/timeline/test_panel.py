@@ -15,7 +15,7 @@ from helios_desktop.core.timeline.row import CHIP_KINDS, RowKind
 from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.loader import STEP
-from helios_desktop.qt.timeline.row_delegate import fitted
+from helios_desktop.qt.timeline.row_delegate import elide_message
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.qt import user
@@ -454,8 +454,8 @@ def test_detail_is_elided_before_subject(points: int) -> None:
     font.setPointSize(points)
     subject_px = QFontMetricsF(font).horizontalAdvance(subject)
 
-    assert fitted(subject, rest, font, font, subject_px + 1) == (subject, "")
-    assert fitted(subject, rest, font, font, subject_px * 2)[0] == subject
+    assert elide_message(subject, rest, font, font, subject_px + 1) == (subject, "")
+    assert elide_message(subject, rest, font, font, subject_px * 2)[0] == subject
 
 
 @pytest.mark.slow

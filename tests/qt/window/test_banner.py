@@ -78,7 +78,7 @@ def test_total_disconnect_is_left_to_header(qtbot: QtBot, live: FakeCluster) -> 
 def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, cluster: FakeGoCluster) -> None:
     cluster.fake.phase(GATEWAYS["node-1"], Phase.REJECTED, Cause.BAD_CREDENTIALS)
     banner = banner_of(qtbot, cluster.fake)
-    assert banner.sign_in.isHidden() is False
+    assert banner.log_in.isHidden() is False
     assert banner.reconnect.isHidden() is True
     assert "log in again" in banner.text.lower()
 

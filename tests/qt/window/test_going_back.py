@@ -10,7 +10,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.timeline.row import Query
-from helios_desktop.qt.navigation_state import MIN_RANGE_S, NavigationState, bounded
+from helios_desktop.qt.navigation_state import MIN_RANGE_S, NavigationState, clamp_range
 from helios_desktop.qt.navigator import SelectedTime
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
@@ -132,6 +132,6 @@ async def test_window_survives_an_error_while_painting(window: MainWindow, qtbot
 
 @given(st.floats(-1e12, 1e12), st.floats(0, 1e12), st.integers(1, 10**7))
 def test_range_is_clamped(start_s: float, length_s: float, room_s: int) -> None:
-    first_s, last_s = bounded((start_s, start_s + length_s), (START_S, START_S + room_s))
+    first_s, last_s = clamp_range((start_s, start_s + length_s), (START_S, START_S + room_s))
     assert START_S <= first_s < last_s <= START_S + room_s + 0.001
     assert last_s - first_s == pytest.approx(max(MIN_RANGE_S, min(length_s, room_s)), abs=0.01)

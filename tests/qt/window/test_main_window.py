@@ -24,11 +24,11 @@ from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.timeline.row import RowKind
-from helios_desktop.qt.commands.commands import shown_keys
+from helios_desktop.qt.commands.commands import format_shortcut
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.question_dialog import QuestionDialog
+from helios_desktop.qt.connect.password_dialog import PasswordDialog
 from helios_desktop.qt.settings.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.window.main_window import MainWindow
@@ -182,7 +182,7 @@ async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, ho
 async def test_refused_login_reopens_prefilled_dialog(watching: MainWindow, live: FakeCluster, host: FakeHost) -> None:
     live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     await until(watching.panels.banner.isVisible)
-    click(watching.panels.banner.sign_in)
+    click(watching.panels.banner.log_in)
     dialog = await opened(watching, ConnectDialog)
     assert dialog.form.address.text() == "http://127.0.0.1:8080"
     assert dialog.form.username.text() == "admin"
@@ -477,7 +477,7 @@ async def test_palette_lists_actions_nodes_and_profiles(
         "palette.open"
     }
     assert entries[0].id == "view.hold"  # what Enter by chance would do
-    assert next(entry.keys for entry in entries if entry.id == "view.live") == shown_keys("Ctrl+L")
+    assert next(entry.keys for entry in entries if entry.id == "view.live") == format_shortcut("Ctrl+L")
     QTest.keyClicks(palette.field, "node2")
     QTest.keyClick(palette.field, Qt.Key.Key_Return)
     assert watching.view.node == "node2"
@@ -585,7 +585,7 @@ async def test_without_a_keyring_only_the_password_is_asked_for(window: MainWind
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     report_saved_clusters(host)
     click(window.start_page.saved_clusters[0])
-    dialog = await opened(window, QuestionDialog)
+    dialog = await opened(window, PasswordDialog)
     assert dialog.text.text() == "Password for ops:"
     assert host.configs == []
     fill(dialog.secret, "pw")

@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.qt.commands.palette_entries import Titles, action_entries
+from helios_desktop.qt.commands.palette_entries import TitleIndex, action_entries
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
 
@@ -28,7 +28,7 @@ async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: M
 
 async def test_palette_finds_protocol_terms(watching: MainWindow) -> None:
     entries = [entry for entry in action_entries(watching.commands) if not entry.disabled_reason]
-    titles = Titles([(entry.title, entry.synonyms) for entry in entries])
+    titles = TitleIndex([(entry.title, entry.synonyms) for entry in entries])
     for word, action in {
         "subscription": "subscriptions.show",
         "uptime": "subscriptions.uptime",

@@ -64,7 +64,7 @@ CHECK_MESSAGE_TYPE = """
 import pytest
 from PySide6.QtWidgets import QApplication
 from helios_desktop.core.cluster.reducer import apply_observation
-from helios_desktop.core.model.event import restore_fact, store_fact
+from helios_desktop.core.model.event import deserialize_body, serialize_body
 from helios_desktop.core.model.observation import tick
 from helios_protocol.topics import Topic
 from helios_protocol.subscription import decode_request, subscribe_frame
@@ -86,7 +86,7 @@ timeline.update(LiveFeed().take(log.monitor.log, state, state.now_ns))
 assert "entries 12" in row.text, row
 event = log.monitor.log[row.event]
 assert event_record(event)["data"] == {"entries": 12, "reason": None}
-assert restore_fact(store_fact(event.body)) == event.body
+assert deserialize_body(serialize_body(event.body)) == event.body
 
 components = asyncapi_document("1")["components"]
 assert "sample" in components["messages"]

@@ -61,7 +61,7 @@ async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeClus
     await written(today)
     show(window.view, today.monitor)
     window.panels.charts.range.follow(EVERYTHING)
-    await until(lambda: drawn(window.panels.charts).known_s[0] < SPIKE_S and not window.panels.charts.is_loading)
+    await until(lambda: drawn(window.panels.charts).data_range_s[0] < SPIKE_S and not window.panels.charts.is_loading)
     yield today
     await today.monitor.close_recording()
 

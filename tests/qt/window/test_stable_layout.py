@@ -11,7 +11,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt.style import dimensions
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_desktop.qt.wording.connection_text import shown_level
+from helios_desktop.qt.wording.connection_text import display_level
 from helios_protocol.timestamps import NS
 from tests.support.fakes import FakeCluster, show
 from tests.support.qt import user
@@ -220,4 +220,4 @@ def test_red_stays_red_when_the_last_node_is_lost(dead: int, level: Health) -> N
         cluster.writes_per_period = 0 if lost_nodes else 100
         cluster.run(40, silent=lost_nodes)
     state = cluster.fake.monitor.state
-    assert shown_level(state, state.health) is level
+    assert display_level(state, state.health) is level

@@ -191,7 +191,7 @@ async def test_damaged_history_is_listed_with_its_error(window: MainWindow, host
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("reader", ["list_histories", "read_histories"])
+@pytest.mark.parametrize("reader", ["list_journals", "read_histories"])
 async def test_reading_stops_when_a_cluster_is_shown(
     hidden_window: MainWindow, live: FakeCluster, monkeypatch: pytest.MonkeyPatch, reader: str
 ) -> None:

@@ -9,8 +9,8 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.wording.connection_text import (
     connection_summary,
-    needs_sign_in,
-    shown_level,
+    display_level,
+    requires_login,
     warning_text,
 )
 from helios_protocol.topics import Topic
@@ -82,7 +82,7 @@ def test_rejected_connection_asks_for_user_action(live: FakeCluster, cause: Caus
     stands = connection_summary(live.monitor.state, live.now_ns)
     assert stands.worst is not None
     assert stands.text == text
-    assert needs_sign_in(stands.worst) == asks
+    assert requires_login(stands.worst) == asks
 
 
 def test_a_silent_connection_turns_stale_without_any_input(live: FakeCluster) -> None:
@@ -144,7 +144,7 @@ def test_early_error_warns_even_if_status_is_off(fake: FakeCluster) -> None:
 def test_amber_only_if_all_gateways_fail_or_are_silent(fake: FakeCluster) -> None:
     fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
     fake.phase("node2", Phase.LIVE)
-    assert shown_level(fake.monitor.state, fake.monitor.state.health) is Health.UNKNOWN
+    assert display_level(fake.monitor.state, fake.monitor.state.health) is Health.UNKNOWN
     fake.status("node2")
     fake.wait(60)
-    assert shown_level(fake.monitor.state, fake.monitor.state.health) is Health.DEGRADED
+    assert display_level(fake.monitor.state, fake.monitor.state.health) is Health.DEGRADED

@@ -15,7 +15,7 @@ from helios_gateway.backend import NO_STATUS
 from helios_gateway.simulation import response_bodies
 from helios_gateway.simulation.engine.cluster import RaftCluster
 from helios_gateway.simulation.engine.reports import NodeView
-from helios_gateway.websocket.envelopes import EncodedMessage, Envelopes
+from helios_gateway.websocket.envelopes import EncodedMessage, EnvelopeEncoder
 from helios_gateway.websocket.fanout import ReplayBuffer
 from helios_protocol.endpoints import RestCall
 from helios_protocol.json_codec import encode
@@ -102,7 +102,7 @@ class Gateway:
     def _start_run(self) -> None:
         """Forget the messages of the previous process."""
         self._runs += 1
-        self._envelopes = Envelopes(f"{self.node}-{self._runs}", self._now_ns)  # as if the cluster was real
+        self._envelopes = EnvelopeEncoder(f"{self.node}-{self._runs}", self._now_ns)  # as if the cluster was real
         self._replay_buffer = ReplayBuffer(_LIMITS.ring_bytes, _LIMITS.ring_messages, 0)
 
     # State of the process

@@ -15,7 +15,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
 from helios_desktop.core.model.incident import Fault
 from helios_desktop.core.model.member_report import Role
-from helios_desktop.service.recorder.health_metrics import DESCRIPTIONS, verdict_metrics
+from helios_desktop.service.recorder.health_metrics import DESCRIPTIONS, collect_health_metrics
 from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
 from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.metrics.prometheus import Exposition
@@ -38,7 +38,7 @@ DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEA
 
 def exposition(readiness: ClusterReadiness, name: str = "orders") -> str:
     gauges = Gauges({"a": 1}, 1, {}, is_ready=True)
-    return Exposition(Metrics(), gauges, verdict_metrics({name: readiness})).text("")[0].decode()
+    return Exposition(Metrics(), gauges, collect_health_metrics({name: readiness})).text("")[0].decode()
 
 
 def samples(readiness: ClusterReadiness) -> list[Any]:

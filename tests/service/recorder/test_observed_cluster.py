@@ -401,7 +401,7 @@ async def test_interrupted_download_is_no_error_of_the_gateway(
             file.truncate(256 << 20)
         return True
 
-    harness.cluster.extras = BackendExtensions(write_recording=write_large_file)
+    harness.cluster.extensions = BackendExtensions(write_recording=write_large_file)
     async with harness.serving(), aiohttp.ClientSession() as http:
         headers = {"Authorization": f"Bearer {await log_in(harness.url)}"}
         response = await http.get(f"{harness.url}/api/recording?since=1&until=2", headers=headers)

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.sources.poll_rate import MAX_LEVEL
 from helios_desktop.service.recorder.health import RecorderHealth
-from helios_desktop.service.recorder.overload import CAUGHT_UP, OVERLOADED, SLOWED, Overload
+from helios_desktop.service.recorder.overload import CAUGHT_UP, OVERLOADED, SLOWED, OverloadController
 
 PERIOD_S = 0.13
 
@@ -25,7 +25,7 @@ PERIOD_S = 0.13
 def test_sustained_overload_throttles_and_logs_once(
     delays_s: list[float], lines: list[str], level: float, caplog: pytest.LogCaptureFixture
 ) -> None:
-    overload = Overload()
+    overload = OverloadController()
     for delay_s in delays_s:
         overload.add(delay_s, PERIOD_S + delay_s)
     assert caplog.messages == lines
@@ -35,7 +35,7 @@ def test_sustained_overload_throttles_and_logs_once(
 @pytest.mark.parametrize("load", [0.25, 1.5])
 @pytest.mark.parametrize("core_share", [0.9, 0.3], ids=["own core", "busy machine"])
 def test_level_settles_without_flapping(load: float, core_share: float, caplog: pytest.LogCaptureFixture) -> None:
-    overload = Overload()
+    overload = OverloadController()
     levels = []
     for _sample in range(28_000):  # an hour
         overload.add(0.1 if overload.throttle.level < load else 0, core_share * PERIOD_S)
@@ -47,7 +47,7 @@ def test_level_settles_without_flapping(load: float, core_share: float, caplog: 
 
 @pytest.mark.parametrize(("core_share", "is_back"), [(0.5, True), (0.9, False)])
 def test_rate_recovers_after_burst_with_spare_cpu(core_share: float, *, is_back: bool) -> None:
-    overload = Overload()
+    overload = OverloadController()
     for _sample in range(40):
         overload.add(0.6, PERIOD_S + 0.6)
     assert overload.throttle.level == MAX_LEVEL
@@ -57,13 +57,13 @@ def test_rate_recovers_after_burst_with_spare_cpu(core_share: float, *, is_back:
 
 
 async def test_throttled_recorder_is_ready_with_notice() -> None:
-    overload = Overload()
+    overload = OverloadController()
     overload.problem = SLOWED
     assert RecorderHealth({}, overload).report() == (True, [SLOWED])
 
 
 async def test_overload_is_not_ready_unless_check_excluded() -> None:
-    overload = Overload()
+    overload = OverloadController()
     overload.problem = OVERLOADED
     health = RecorderHealth({}, overload)
     assert health.report() == (False, [OVERLOADED])

@@ -27,7 +27,7 @@ from helios_desktop.service.recorder import observed_cluster, readiness_checks
 from helios_desktop.service.recorder.factory import workload_of
 from helios_desktop.service.recorder.health import RecorderHealth
 from helios_desktop.service.recorder.observed_cluster import ObservedCluster
-from helios_desktop.service.recorder.overload import Overload
+from helios_desktop.service.recorder.overload import OverloadController
 from helios_desktop.service.recorder.readiness import Check
 from helios_desktop.service.recorder.readiness_checks import MAX_UNWRITTEN_NS, why_not_observing, why_not_recording
 from helios_desktop.service.service import GatewayService, SystemdNotifier
@@ -67,7 +67,7 @@ async def orders(
 @asynccontextmanager
 async def serving(folder: Path, *configs: ClusterConfig) -> AsyncIterator[Gateway]:
     clusters = {config.name: ObservedCluster(config, SettingsFile(folder)) for config in configs}
-    gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), RecorderHealth(clusters, Overload()))
+    gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), RecorderHealth(clusters, OverloadController()))
     async with gateway.serving():
         yield gateway
 
@@ -174,7 +174,7 @@ async def test_locked_journal_shows_in_systemd_page_and_heartbeat(
     monkeypatch.setenv("no_proxy", "*")
     other = JournalAppender(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
     switch = Chat()
-    workload = workload_of({"orders": ObservedCluster(orders, SettingsFile())}, Overload())
+    workload = workload_of({"orders": ObservedCluster(orders, SettingsFile())}, OverloadController())
     gateway = Gateway(workload.clusters, GatewayOptions(DEMO_ACCOUNTS, port=0), workload.health)
     with closing(Manager(f"@helios-checks-{os.getpid()}")) as systemd:
         notifier = SystemdNotifier({"NOTIFY_SOCKET": systemd.path})

@@ -10,7 +10,7 @@ from helios_gateway.backend import NodeEvent, NodeStarted, NodeStopped, Notice
 from helios_gateway.simulation.engine.faults import AdvanceTime, Fault, Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from helios_gateway.websocket.envelopes import Envelopes
+from helios_gateway.websocket.envelopes import EnvelopeEncoder
 from helios_protocol.messages import PeerChange, Snapshot, StateChange, Status
 from helios_protocol.subscription import PING_FRAME
 from helios_protocol.topics import ALL_TOPICS
@@ -54,7 +54,7 @@ class GalleryCluster:
         )
         self._cluster = SimulatedCluster(simulation, now_ns=lambda: self.fake.now_ns)
         self._cluster.listen(self._on_notice)
-        self._envelopes = {node: Envelopes(f"boot-{node}", lambda: self.fake.now_ns) for node in self.names}
+        self._envelopes = {node: EnvelopeEncoder(f"boot-{node}", lambda: self.fake.now_ns) for node in self.names}
         self._last = dict.fromkeys(self.names, 0)
         self._open: set[str] = set()
         self._lost: set[str] = set()

@@ -22,7 +22,7 @@ from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
-from helios_desktop.qt.connect.question_dialog import QuestionDialog
+from helios_desktop.qt.connect.password_dialog import PasswordDialog
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
@@ -38,7 +38,7 @@ from helios_desktop.qt.subscriptions.toggles import SubscriptionsPopover
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
-from helios_desktop.qt.window.all_clusters import AllClusters
+from helios_desktop.qt.window.all_clusters import AllClustersPage
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
@@ -122,8 +122,8 @@ async def _threshold(stage: Stage) -> QWidget:
 
 def _asked(question: Question) -> Find:
     async def find(stage: Stage) -> QWidget:
-        QuestionDialog(stage.window, question).open()
-        return await stage.find(QuestionDialog)
+        PasswordDialog(stage.window, question).open()
+        return await stage.find(PasswordDialog)
 
     return find
 
@@ -222,7 +222,7 @@ SHOWN: Final = (
     Panel(FRAME, "Window of 1920 × 1080", MainWindow, _sized(1920, 1080), WHOLE),
     Panel(FRAME, "Window of 2560 × 1440", MainWindow, _sized(2560, 1440), WHOLE),
     Panel(FRAME, "Start page", StartPage, _of(lambda stage: stage.window.start_page)),
-    Panel(FRAME, "All clusters", AllClusters, _all_clusters, SOME | {"no-quorum"}),
+    Panel(FRAME, "All clusters", AllClustersPage, _all_clusters, SOME | {"no-quorum"}),
     Panel(FRAME, "Header", Header, _of(lambda stage: stage.window.panels.header)),
     Panel(FRAME, "Banner", Banner, _of(lambda stage: stage.window.panels.banner)),
     Panel(PANELS, "Nodes", NodeCards, _of(lambda stage: stage.window.panels.nodes)),
@@ -260,7 +260,7 @@ SHOWN: Final = (
         }.items()
     ),
     Panel(DIALOGS, "Opening the recording", ProgressDialog, _reading, frozenset({"empty"})),
-    Panel(DIALOGS, "Password", QuestionDialog, _asked(_PASSWORD), frozenset({"live"})),
+    Panel(DIALOGS, "Password", PasswordDialog, _asked(_PASSWORD), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),

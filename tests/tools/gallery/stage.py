@@ -14,7 +14,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import new_note
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.style.theme import Theme
-from helios_desktop.qt.window.all_clusters import AllClusters
+from helios_desktop.qt.window.all_clusters import AllClustersPage
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
@@ -60,7 +60,7 @@ class Stage:
             self.window.view.navigator.go_live()
         if isinstance(shown, SidePanel):
             self.window.view.navigator.open_page(None)
-        elif isinstance(shown, AllClusters) and self.cluster is not None:
+        elif isinstance(shown, AllClustersPage) and self.cluster is not None:
             self.window.view.navigator.go_back()
         elif shown.window() is not self.window or isinstance(shown, Palette):
             shown.close()

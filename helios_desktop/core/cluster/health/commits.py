@@ -22,7 +22,7 @@ PAUSE_NS: Final = 9 * NS // 2
 def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
     """Return whether the writes in `advances` are frequent enough that every status should show progress."""
     steps = _steps(evidence, advances)[-3:]
-    gap_ns = evidence.paced(BUSY_GAP_NS)
+    gap_ns = evidence.scale_duration(BUSY_GAP_NS)
     late_ns = max(gap_ns, BUSY_GAP_NS * evidence.capabilities.status_period_ns // NS)
     if len(steps) < 3 or any(took_ns > late_ns for took_ns, _writes in steps):
         return False
@@ -71,7 +71,7 @@ def is_commit_overdue(evidence: Evidence) -> bool:
     usual_ns = usual_pause_ns(evidence)
     period_ns = evidence.capabilities.status_period_ns
     is_steady = usual_ns < 2 * period_ns - NS and is_busy(evidence, evidence.state.writes.advances)
-    max_pause_ns = evidence.paced(PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS
+    max_pause_ns = evidence.scale_duration(PAUSE_NS) if is_steady else max(usual_ns, period_ns) + 2 * NS
     return latest.at_ns - highest.at_ns > max_pause_ns
 
 

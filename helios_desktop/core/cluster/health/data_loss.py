@@ -27,7 +27,7 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
         before: The observer before its new status.
         after: The observer with the new status.
     """
-    term = after.report.present_term or 0
+    term = after.report.latest_term or 0
     cluster_term = state.term or 0
     if cluster_term <= term:
         return False
@@ -40,7 +40,7 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
 
     observers = (observer for observer in state.observers.values() if not is_waiting_to_join(state, observer))
     current_reports = (observer.report for observer in observers if not observer.freshness.is_stale)
-    return all((report.present_term or 0) <= term for report in current_reports)
+    return all((report.latest_term or 0) <= term for report in current_reports)
 
 
 def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
@@ -57,7 +57,7 @@ def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
     return may_have_restarted and new.value.term < (old.value.term or 0)
 
 
-def _stored(status: MemberStatus) -> int:
+def _stored_progress(status: MemberStatus) -> int:
     """Return the member's revision if it has one, otherwise its highest index.
 
     The last log index is included because a restarted member keeps its log but commits nothing until the next write.
@@ -92,14 +92,16 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
             return state  # restored from an up-to-date snapshot
 
         detail = f"the term fell from {old.value.term} to {status.term}"
-        if _stored(status) < old_progress:
-            detail += f", and the {counter} from {old_progress} to {_stored(status)}"
+        if _stored_progress(status) < old_progress:
+            detail += f", and the {counter} from {old_progress} to {_stored_progress(status)}"
         if is_cluster:
             loss = DataLoss("", detail, old.value.term, old_progress)
         else:
             loss = DataLoss(after.node or "", detail, old.value.term, None)
     elif highest is not None and _lacks_writes(status, highest, state):
-        loss = DataLoss("", f"the {counter} fell from {highest.value} to {_stored(status)}", None, highest.value)
+        loss = DataLoss(
+            "", f"the {counter} fell from {highest.value} to {_stored_progress(status)}", None, highest.value
+        )
     else:
         return state
 
@@ -109,7 +111,12 @@ def suspect_data_loss(state: ClusterState, before: ObserverState, after: Observe
 def _lacks_writes(status: MemberStatus, highest: Sourced[int], state: ClusterState) -> bool:
     is_in_latest_term = (status.term or 0) >= (state.term or 0)
     has_caught_up = not status.unapplied and status.after_ns > highest.at_ns
-    return status.role is Role.LEADER and is_in_latest_term and has_caught_up and 0 < _stored(status) < highest.value
+    return (
+        status.role is Role.LEADER
+        and is_in_latest_term
+        and has_caught_up
+        and 0 < _stored_progress(status) < highest.value
+    )
 
 
 def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState:
@@ -150,5 +157,5 @@ def confirm_data_losses(state: ClusterState, evidence: Evidence) -> ClusterState
 
 def _refutes(status: MemberStatus, loss: DataLoss) -> bool:
     has_term = (status.term or 0) >= (loss.old_term or 0)
-    has_data = _stored(status) >= (loss.old_progress or 0)
+    has_data = _stored_progress(status) >= (loss.old_progress or 0)
     return has_term and has_data

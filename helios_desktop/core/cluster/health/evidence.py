@@ -19,7 +19,7 @@ _LAST_COMMIT_NS: Final = 2 * NS
 _FIRST_SYNC_NS: Final = 60 * NS
 """Grace period before an empty new member counts as partitioned, allowing for a snapshot transfer."""
 _SAME_START_NS: Final = 60 * NS  # heuristic: uptimes may be delayed or rounded
-_STATUSES_UNTIL_FOUND: Final = 4  # heuristic: member discovery starts after the second status, plus a margin
+_STATUSES_UNTIL_DISCOVERY: Final = 4  # heuristic: member discovery starts after the second status, plus a margin
 
 
 class PeerContact(Struct, frozen=True, gc=False):
@@ -97,7 +97,7 @@ class Evidence:
         self._statuses = {node: self._current_status(observer) for node, observer in self.valid_observers.items()}
         self._missing_links = {node: self._count_missing_links(node) for node in self.measured}
 
-    def paced(self, duration_ns: int) -> int:
+    def scale_duration(self, duration_ns: int) -> int:
         """Scale a duration by the polling slowdown factor, so that it covers the usual number of reports."""
         return duration_ns * self.capabilities.slowdown
 
@@ -167,7 +167,7 @@ class Evidence:
         measurements = observer.report.measurements
         if observer.is_refused or not measurements:
             return False
-        return self.now_ns - measurements[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS)
+        return self.now_ns - measurements[-1].at_ns <= self.scale_duration(MEASUREMENT_VALID_NS)
 
     def has_no_leader(self, node: str) -> bool:
         """Return whether the member explicitly reports having no leader, rather than just omitting it (wire.md §4)."""
@@ -238,7 +238,7 @@ class Evidence:
         role = observer.report.role
         if contacts is None or role is None or contacts.at_ns < role.at_ns:
             return None
-        is_stale = self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS))
+        is_stale = self.now_ns - contacts.at_ns > max(observer.valid_ns, self.scale_duration(MEASUREMENT_VALID_NS))
         return None if is_stale else contacts
 
     def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, PeerContact]]:
@@ -295,7 +295,7 @@ class Evidence:
         if len(observers) > 1:
             return any(map(_is_first_attempt, observers))
         return all(
-            len(observer.report.statuses) < _STATUSES_UNTIL_FOUND and not observer.report.timed_out
+            len(observer.report.statuses) < _STATUSES_UNTIL_DISCOVERY and not observer.report.timed_out
             for observer in observers
         )
 

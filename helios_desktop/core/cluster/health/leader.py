@@ -47,7 +47,7 @@ def find_leadership(evidence: Evidence) -> Leadership:
     for claim in _claims(voters, evidence):
         is_deposed = _is_deposed(claim, leaderless, evidence)
         if not is_deposed and evidence.can_commit(claim.node) is not False:
-            return Leadership(True, claim.node, voters[claim.node].report.present_term)
+            return Leadership(True, claim.node, voters[claim.node].report.latest_term)
 
         followers = {node for node, other in voters.items() if _term(other) == claim.term and is_steady_follower(other)}
         is_cut_off = evidence.can_commit(claim.node, evidence.cut_off_ns) is False
@@ -74,7 +74,7 @@ def _claims(voters: Mapping[str, ObserverState], evidence: Evidence) -> list[_Cl
     # Assume the latest term for a leader that has not reported its own.
     latest_term = evidence.state.term or 0
     reports = {node: observer.report for node, observer in voters.items() if observer.report.has_role(Role.LEADER)}
-    claims = (_Claim(report.present_term or latest_term, report.reported_ns, node) for node, report in reports.items())
+    claims = (_Claim(report.latest_term or latest_term, report.reported_ns, node) for node, report in reports.items())
 
     # During a split brain, prefer the current leader. Otherwise, every status would look like a leader change.
     last_leader = evidence.state.health.leader
@@ -142,12 +142,12 @@ def election_time_ns(state: ClusterState, span: LeadershipSpan) -> EpochNs | Non
     Return None if the election was not observed, or was only detected at the end of a period without data.
     """
     elected_ns = span.elected_ns
-    ends_ns = (blind.until_ns for blind in state.blind_spans[-20:])
+    ends_ns = (no_data_span.until_ns for no_data_span in state.blind_spans[-20:])
     return None if elected_ns in ends_ns else elected_ns
 
 
 def _term(observer: ObserverState) -> int:
-    return observer.report.present_term or 0
+    return observer.report.latest_term or 0
 
 
 def _count_later(term: int, evidence: Evidence) -> int:
@@ -174,7 +174,7 @@ def _find_named_leader(evidence: Evidence) -> Leadership | None:
     leadership: Leadership | None = None
     for node, observer in evidence.valid_observers.items():
         status = evidence.status(node)
-        if status is None or status.leader in (None, node) or status.term != observer.report.present_term:
+        if status is None or status.leader in (None, node) or status.term != observer.report.latest_term:
             continue
 
         leader = status.leader or ""

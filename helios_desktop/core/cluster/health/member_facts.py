@@ -48,7 +48,7 @@ class MemberFacts:
         contact: The reporter's contact with the member.
         is_lost_by_reporter: Whether the member has stopped responding to the reporter.
         before: The member's health from the previous evaluation.
-        is_on_its_own: Whether the member has sent a status and no peer reports are available.
+        has_only_own_statuses: Whether the member has sent a status and no peer reports are available.
     """
 
     def __init__(self, node: str, evidence: Evidence, leadership: Leadership, silent: ObserverState | None) -> None:
@@ -74,7 +74,7 @@ class MemberFacts:
         self.before = evidence.state.health.members.get(node) or MemberHealth(node)
         self.was_partitioned = self.before.reachability is Reachability.PARTITIONED
         has_sent_status = self.valid_observer is not None and bool(self.report.statuses)
-        self.is_on_its_own = not evidence.has_peer_reports and has_sent_status
+        self.has_only_own_statuses = not evidence.has_peer_reports and has_sent_status
 
     @property
     def earliest_loss_ns(self) -> int:
@@ -83,7 +83,9 @@ class MemberFacts:
         This is one peer report before it was last considered reachable, but never before it was added.
         """
         evidence = self.evidence
-        reachable_ns = _reachable_until_ns(self.node, evidence) - evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
+        reachable_ns = _reachable_until_ns(self.node, evidence) - evidence.scale_duration(
+            _PEERS_REPORT_NS + _CONTACT_AGE_NS
+        )
         additions = (change for change in evidence.state.changes if (change.kind, change.node) == ("added", self.node))
         return max([reachable_ns, *(change.at_ns for change in additions)])
 
@@ -155,7 +157,7 @@ class MemberFacts:
             return math.inf
 
         # Terms restart when a cluster is wiped, so only count later commits in a term that is still being reported.
-        terms = {observer.report.present_term for observer in evidence.valid_observers.values()}
+        terms = {observer.report.latest_term for observer in evidence.valid_observers.values()}
         commits = (
             advance for advance in evidence.state.writes.advances if 0 < term < advance.term and advance.term in terms
         )
@@ -174,7 +176,7 @@ class MemberFacts:
         # etcd counts all messages as contact, including vote requests from a member that cannot receive anything.
         is_in_contact = self.contact is not None and self.contact.is_lost is False
         is_responding = is_in_contact and not self.valid_observer.capabilities.is_own_process
-        is_left_out = self._are_others_led(reported_ns) or _has_missed_commits(self.valid_observer, self.evidence)
+        is_left_out = self._majority_has_leader(reported_ns) or _has_missed_commits(self.valid_observer, self.evidence)
         return has_lasted and is_left_out and not is_responding
 
     @property
@@ -190,7 +192,7 @@ class MemberFacts:
             return max(since_ns, outage.lasted_until_ns - _PEERS_REPORT_NS)
         return since_ns
 
-    def _are_others_led(self, reported_ns: int) -> bool:
+    def _majority_has_leader(self, reported_ns: int) -> bool:
         """Return whether a majority of voters, excluding this member, settled on a leader well before `reported_ns`."""
         evidence = self.evidence
         others = (evidence.voters & evidence.valid_observers.keys()) - {self.node}
@@ -264,7 +266,9 @@ class MemberFacts:
 
         responded_ns = self.contact.contact_ns or 0
         earliest_ns = (
-            evidence.now_ns - evidence.valid_observers[self.reporter].valid_ns - evidence.paced(_CONTACT_AGE_NS)
+            evidence.now_ns
+            - evidence.valid_observers[self.reporter].valid_ns
+            - evidence.scale_duration(_CONTACT_AGE_NS)
         )
         if self.observer is not None and self.valid_observer is None and not self.has_metrics:
             earliest_ns = max(earliest_ns, (self.last_activity_ns or 0) + self.observer.capabilities.status_period_ns)
@@ -299,12 +303,12 @@ class MemberFacts:
     # The member's own statuses, used when there are no peer reports
 
     @cached_property
-    def do_statuses_decide(self) -> bool:
+    def can_use_own_statuses(self) -> bool:
         """Whether the member's own statuses can be used to detect a partition.
 
         A process that has just started or resumed gets a grace period.
         """
-        if self.valid_observer is None or not self.is_on_its_own or self.evidence.is_joining(self.node):
+        if self.valid_observer is None or not self.has_only_own_statuses or self.evidence.is_joining(self.node):
             return False
         settled_ns = self.report.statuses[-1].at_ns - self.evidence.cut_off_ns
         was_connected = (self.valid_observer.connection.opened_ns or 0) <= settled_ns
@@ -314,7 +318,7 @@ class MemberFacts:
     def is_in_old_term(self) -> bool:
         """Whether the member still reported its old term after a leader was elected in a later term."""
         last = self.report.statuses[-1]
-        return last.after_ns > self.later_leader_ns + NS and last.term == self.report.present_term
+        return last.after_ns > self.later_leader_ns + NS and last.term == self.report.latest_term
 
     @property
     def leaderless_since_ns(self) -> int:
@@ -329,7 +333,7 @@ class MemberFacts:
             return False
         reported_ns = self.report.statuses[-1].after_ns
         has_lasted = reported_ns - self.leaderless_since_ns >= self.evidence.capabilities.contact_timeout_ns - NS
-        return has_lasted and self._are_others_led(reported_ns)
+        return has_lasted and self._majority_has_leader(reported_ns)
 
     @property
     def stuck_statuses(self) -> list[MemberStatus]:
@@ -353,7 +357,7 @@ class MemberFacts:
             return False
         own_leader = None if self.status is None else self.status.leader
         leaders = {own_leader, self.leadership.leader} - {None}
-        terms = {self.report.present_term, self.leadership.term} - {None}
+        terms = {self.report.latest_term, self.leadership.term} - {None}
         return len(terms) <= 1 and len(leaders) <= 1
 
     # Reported role
@@ -382,10 +386,10 @@ class MemberFacts:
         # A follower may receive heartbeats but be unable to respond. Only the leader's peer report can reveal this.
         leader = evidence.valid_observers.get(leadership.leader or "")
         is_unchecked = leader is not None and _reports_no_contacts(leader, evidence)
-        return is_unchecked and self.agrees_with_leader and not self._is_vote_in_doubt
+        return is_unchecked and self.agrees_with_leader and not self._is_vote_unconfirmed
 
     @property
-    def _is_vote_in_doubt(self) -> bool:
+    def _is_vote_unconfirmed(self) -> bool:
         """Whether the member has an unrecognized role, is needed for a quorum, and no commit confirms that it votes."""
         unknown = self.evidence.with_other_role
         is_needed = self.node in unknown and self.evidence.lacks_quorum_without(len(unknown))
@@ -434,7 +438,7 @@ class MemberFacts:
 
         could_peers_tell = self.leadership.exists and evidence.measured
         is_likely = not (could_peers_tell or observer.is_tunnel_in_doubt) and bool(evidence.valid_observers)
-        is_lasting = evidence.now_ns - since_ns > evidence.paced(_PEERS_REPORT_NS)
+        is_lasting = evidence.now_ns - since_ns > evidence.scale_duration(_PEERS_REPORT_NS)
         return (is_likely and is_lasting) or self.node in refusing_majority(evidence)
 
     @cached_property
@@ -446,18 +450,18 @@ class MemberFacts:
         silent_ns = self.evidence.now_ns - (self.last_activity_ns or 0)
         is_gone = observer.is_refused or silent_ns > observer.valid_ns
         is_recent = silent_ns <= _REPLACED_WITHIN * observer.valid_ns
-        return is_gone and is_recent and self._have_others_moved_on and not self._has_outlived_server
+        return is_gone and is_recent and self._has_peer_in_later_term and not self._has_outlived_server
 
     @property
-    def _have_others_moved_on(self) -> bool:
+    def _has_peer_in_later_term(self) -> bool:
         """Whether another member is in a later term.
 
         Candidates may be partitioned themselves, so they count only if this member's process has exited.
         """
         evidence = self.evidence
         has_ended = self.is_refusing and evidence.capabilities.is_own_process
-        own_term = self.report.present_term or 0
-        terms = {node: observer.report.present_term or 0 for node, observer in evidence.valid_observers.items()}
+        own_term = self.report.latest_term or 0
+        terms = {node: observer.report.latest_term or 0 for node, observer in evidence.valid_observers.items()}
         nodes_ahead = (node for node, term in terms.items() if term > own_term)
         return any(has_ended or not evidence.has_no_leader(node) for node in nodes_ahead)
 
@@ -465,7 +469,7 @@ class MemberFacts:
     def _has_outlived_server(self) -> bool:
         """Whether commits that required this member were observed after its server went silent."""
         evidence = self.evidence
-        term = self.report.present_term
+        term = self.report.latest_term
         due_ns = (self.last_activity_ns or 0) + evidence.capabilities.status_period_ns
         advances = evidence.state.writes.advances
         has_committed = any(advance.term == term and advance.after_ns > due_ns for advance in advances)
@@ -557,7 +561,7 @@ def refusing_majority(evidence: Evidence) -> list[str]:
     lost_voters = []
     for node, observer in refusing_voters.items():
         # If peers could still reach the member afterwards, it is only refusing the monitor.
-        due_ns = (observer.traffic.last_ns or 0) + evidence.paced(_PEERS_REPORT_NS)
+        due_ns = (observer.traffic.last_ns or 0) + evidence.scale_duration(_PEERS_REPORT_NS)
         is_lost_by_peers = 0 < _reachable_until_ns(node, evidence) <= due_ns
         if is_lost_by_peers and not has_slept(evidence.state, observer.connection.since_ns or 0):
             lost_voters.append(node)

@@ -86,15 +86,15 @@ def after_member_list(
     Returns:
         The new state and any changes that the server has not already pushed.
     """
-    new_list = _listed(after)
-    old_list = _listed(before) if before.node == after.node else None
+    new_list = _member_list(after)
+    old_list = _member_list(before) if before.node == after.node else None
     if new_list is None:
         return state, []
     # Fast path. Members without a `member_id` cannot use it, because their learner flag depends on their role.
     if new_list == state.members and not state.changes and all(member.member_id for member in new_list.values()):
         return state, []
 
-    is_in_latest_term = (after.report.present_term or 0) >= (state.term or 0)
+    is_in_latest_term = (after.report.latest_term or 0) >= (state.term or 0)
     is_leader = after.report.has_role(Role.LEADER) and is_in_latest_term
     has_changed = old_list is not None and old_list != new_list
 
@@ -106,8 +106,8 @@ def after_member_list(
     ]
 
     if old_list is not None:
-        old_list = _renamed(old_list, state)
-    lists = _Lists(after, _renamed(new_list, state), old_list, is_leader)
+        old_list = _with_current_names(old_list, state)
+    lists = _MemberLists(after, _with_current_names(new_list, state), old_list, is_leader)
     added, missing = _differences(state, lists)
     state, removed = _confirm_removals(state, lists, added, missing)
     members = {node: member for node, member in state.members.items() if node not in removed}
@@ -123,7 +123,7 @@ def after_member_list(
     return state, promotions + changes
 
 
-class _Lists(NamedTuple):
+class _MemberLists(NamedTuple):
     """An observer's current and previous member lists. `earlier` is None for the first list."""
 
     observer: ObserverState
@@ -132,7 +132,7 @@ class _Lists(NamedTuple):
     is_leader: bool
 
 
-def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]]:
+def _differences(state: ClusterState, lists: _MemberLists) -> tuple[set[str], set[str]]:
     """Compare an observer's list with the known members, and return the added and the missing node IDs."""
     known_nodes = state.members.keys()
     listed_nodes = lists.present.keys()
@@ -162,7 +162,7 @@ def _differences(state: ClusterState, lists: _Lists) -> tuple[set[str], set[str]
 
 
 def _confirm_removals(
-    state: ClusterState, lists: _Lists, added: set[str], missing: set[str]
+    state: ClusterState, lists: _MemberLists, added: set[str], missing: set[str]
 ) -> tuple[ClusterState, set[str]]:
     """Update the state's "dropped" markers, and return it with the missing members that count as removed."""
     if lists.is_leader:
@@ -172,13 +172,13 @@ def _confirm_removals(
         if changes != state.changes:
             state = replace(state, changes=changes)
 
-    if not missing or _lead_themselves(state, missing, lists.observer):
+    if not missing or _have_own_leader(state, missing, lists.observer):
         return state, set()
     is_forced = len(missing) > 1 and not added and not _is_agreed(state, lists.present)
     return _drop(state, missing) if is_forced else (state, missing)
 
 
-def _seen_changes(lists: _Lists, added: set[str], removed: set[str]) -> list[PeerChange]:
+def _seen_changes(lists: _MemberLists, added: set[str], removed: set[str]) -> list[PeerChange]:
     """Return the changes visible in the observer's own lists. Other differences are applied silently as corrections."""
     earlier = lists.earlier
     present = lists.present
@@ -196,11 +196,11 @@ def _learner_ids(members: Members) -> set[str]:
     return {member.member_id for member in members.values() if member.is_learner and member.member_id}
 
 
-def _listed(observer: ObserverState) -> Members | None:
+def _member_list(observer: ObserverState) -> Members | None:
     return None if observer.report.members is None else {member.id: member for member in observer.report.members.value}
 
 
-def _renamed(listed: Members, state: ClusterState) -> Members:
+def _with_current_names(listed: Members, state: ClusterState) -> Members:
     """Re-key a member list by the members' current names, which the reporting server may not know yet."""
     names = {member.member_id: node for node, member in state.members.items() if member.member_id}
     return {names.get(member.member_id, node): member for node, member in listed.items()}
@@ -264,7 +264,7 @@ def _with_name(incident: Incident, old: str, new: str) -> Incident:
     )
 
 
-def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:
+def _have_own_leader(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:
     """Return whether the members missing from a list have their own leader, meaning that the cluster has split."""
     for observer in state.observers.values():
         if observer.node not in removed or observer.freshness.is_stale or observer is lister:
@@ -281,7 +281,7 @@ def _is_agreed(state: ClusterState, listed: Members) -> bool:
     voters = {node for node, member in state.members.items() if not member.is_learner}
     supporters = set()
     for observer in state.observers.values():
-        own_list = _listed(observer) or {}
+        own_list = _member_list(observer) or {}
         if own_list.keys() == listed.keys():
             supporters.add(observer.node)
     return len(supporters & voters) >= quorum_of(len(voters))

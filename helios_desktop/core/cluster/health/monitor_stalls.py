@@ -18,7 +18,7 @@ _NAP_NS: Final = 30 * NS
 """Longest suspend after which earlier findings still count as new: three times the timer delay under App Nap."""
 
 
-def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
+def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
     """Advance the state's clock to the next observation, recording any stall or suspend of the monitor.
 
     Args:
@@ -38,13 +38,13 @@ def track_lateness(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> Cl
 
     # After a suspend, a new status may arrive before any tick has marked the previous status as stale.
     spans = state.blind_spans
-    is_blind = bool(spans) and spans[-1].until_ns is None
-    if now_ns - last_ns > STALE_AFTER_NS and not is_blind:
+    has_no_data = bool(spans) and spans[-1].until_ns is None
+    if now_ns - last_ns > STALE_AFTER_NS and not has_no_data:
         return replace(state, blind_spans=(*spans[1 - MAX_SPANS :], NoDataSpan(last_ns)))
     return state
 
 
-def lateness_doubt(state: ClusterState) -> str:
+def stall_warning(state: ClusterState) -> str:
     """Return a warning that the monitor may be overloaded if a tick was late in the last 3 s, or "" otherwise."""
     if state.now_ns - state.late_ns > _ASLEEP_NS:
         return ""

@@ -37,7 +37,7 @@ def collect_nodes(
         old = state.nodes.get(node)
         new = NodeState(node, member.address, member.member_id)
         if node in observers:
-            new = _with_own_figures(new, observers[node], state.role_spans.get(node, ()))
+            new = _with_own_stats(new, observers[node], state.role_spans.get(node, ()))
 
         if node != leader and leader_report.status is not None:
             lag, lag_ns = _lag(node, evidence, leader_report)
@@ -52,14 +52,14 @@ def collect_nodes(
     return state.nodes if nodes == state.nodes else nodes
 
 
-def _with_own_figures(node: NodeState, observer: ObserverState, roles: Sequence[RoleSpan]) -> NodeState:
+def _with_own_stats(node: NodeState, observer: ObserverState, roles: Sequence[RoleSpan]) -> NodeState:
     """Return `node` with the member's self-reported values filled in."""
     report = observer.report
     status = None if report.status is None else report.status.value
     uptime = None if _may_have_restarted(report, roles) else report.uptime
     return replace(
         node,
-        term=report.present_term,
+        term=report.latest_term,
         commit_index=None if status is None else status.commit_index,
         last_applied=None if status is None else status.applied_index,
         reported_ns=None if status is None else status.at_ns,

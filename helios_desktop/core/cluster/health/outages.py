@@ -1,7 +1,7 @@
 """Track write outages. Single source of truth for their start, end and duration.
 
 The entry point is `update_outages`: it opens an outage, extends it while reports confirm it, and closes it at the next
-write. `_Facts` holds its inputs, and the remaining sections handle each step's special cases. Later,
+write. `_OutageFacts` holds its inputs, and the remaining sections handle each step's special cases. Later,
 `restart_outages.py` adds outages inferred from uptimes, and `unconfirmed_outages.py` retracts unsupported ones.
 
 Neither boundary is observed exactly: an outage starts within `began_ns`, and ends between `lasted_until_ns` and
@@ -22,7 +22,7 @@ from helios_desktop.core.cluster.health.leader import (
     is_steady_follower,
     stopped_voters,
 )
-from helios_desktop.core.cluster.health.restart_outages import STARTUP_NS, with_restart_proofs
+from helios_desktop.core.cluster.health.restart_outages import STARTUP_NS, with_restart_outages
 from helios_desktop.core.cluster.health.symptoms import (
     BLOCKED_NS,
     MIN_BACKLOG,
@@ -45,13 +45,13 @@ _MAX_UNSEEN_NS: Final = 60 * NS
 """Maximum gap between the writes before and after an election for them to be used as its bounds (a heuristic)."""
 
 
-class _Facts:
+class _OutageFacts:
     """Inputs to outage tracking for one evaluation.
 
     Attributes:
         advances: Recently observed writes, oldest first.
         previous_end_ns: End time of the last outage, or 0 if there is none or it is ongoing.
-        is_unproved: Whether writes appear stopped, but unobserved members may still have a quorum.
+        is_unconfirmed: Whether writes appear stopped, but unobserved members may still have a quorum.
         is_down: Whether the reporting members currently cannot write, even if only because of an election.
         new_term: Term of a completed election not yet covered by an outage, or 0.
     """
@@ -67,12 +67,12 @@ class _Facts:
         self.advances = self.history.advances
 
         self.previous_end_ns = (self.state.outages[-1].ended_ns or 0) if self.state.outages else 0
-        self.is_unproved = verdict.name == "blocked_here" or verdict.is_probably_stopped
-        self.is_down = verdict.writes is Writes.STOPPED or self.is_unproved or leadership.exists is False
+        self.is_unconfirmed = verdict.name == "blocked_here" or verdict.is_probably_stopped
+        self.is_down = verdict.writes is Writes.STOPPED or self.is_unconfirmed or leadership.exists is False
         self.new_term = _find_election(self, is_elected=is_elected)
 
     @property
-    def is_in_verdict(self) -> bool:
+    def is_shown_as_stopped(self) -> bool:
         """Whether writes are being displayed as stopped or possibly stopped, which excludes normal elections."""
         return self.verdict.writes is Writes.STOPPED or self.verdict.is_blocked_here or self.verdict.is_probably_stopped
 
@@ -84,12 +84,12 @@ class _Facts:
         return bool(self.new_term) or (self.is_down and lacks_leader)
 
     @property
-    def blind_until_ns(self) -> int:
+    def no_data_until_ns(self) -> int:
         """End time of the last period without data, or 0 if there is none or it is ongoing."""
         return (self.state.blind_spans[-1].until_ns or 0) if self.state.blind_spans else 0
 
     @property
-    def least_pause_ns(self) -> int:
+    def min_pause_ns(self) -> int:
         """Minimum time after a busy cluster's last write for an unchanged status to indicate a pause."""
         return min(BUSY_GAP_NS, self.period_ns // 2)
 
@@ -152,8 +152,8 @@ def update_outages(
         verdict: The result of `evaluate_writes`.
         is_elected: Whether an election has just ended, which implies an outage, however short.
     """
-    facts = _Facts(evidence, leadership, verdict, is_elected=is_elected)
-    outages = _in_hindsight(facts)
+    facts = _OutageFacts(evidence, leadership, verdict, is_elected=is_elected)
+    outages = _with_retroactive_changes(facts)
     if _is_open(outages):
         earlier = outages[:-1]
         outage = outages[-1]
@@ -169,11 +169,11 @@ def update_outages(
     if _has_late_write(outage, facts) and updated.ended_ns is None:
         updated = _beginning_after(updated, facts.advances[-1])
 
-    may_be_over = updated.ended_ns is None and not facts.is_in_verdict
+    may_be_over = updated.ended_ns is None and not facts.is_shown_as_stopped
     return (*earlier[1 - MAX_SPANS :], replace(updated, may_be_over=may_be_over))
 
 
-def _begin(facts: _Facts) -> Outage:
+def _begin(facts: _OutageFacts) -> Outage:
     """Create an outage that starts at a busy cluster's last write, or after writes were last known to work."""
     if facts.verdict.is_probably_stopped and not facts.new_term:
         return _begin_with_silence(facts)
@@ -184,10 +184,10 @@ def _begin(facts: _Facts) -> Outage:
     return Outage(TimeBounds(earliest_ns, facts.now_ns), facts.now_ns, is_begin_seen=_is_begin_seen(facts))
 
 
-def _extend(outage: Outage, facts: _Facts) -> Outage:
+def _extend(outage: Outage, facts: _OutageFacts) -> Outage:
     """Update an ongoing outage from the current reports."""
     until_ns = max(outage.lasted_until_ns, facts.down_until_ns)
-    is_long = until_ns - outage.began_ns.latest >= 2 * facts.evidence.paced(STOPPED_NS)
+    is_long = until_ns - outage.began_ns.latest >= 2 * facts.evidence.scale_duration(STOPPED_NS)
     has_kept_leader = bool(facts.leadership.exists) and is_long and not outage.is_leaderless
     extended = replace(
         outage,
@@ -197,12 +197,12 @@ def _extend(outage: Outage, facts: _Facts) -> Outage:
         is_refused=outage.is_refused or facts.verdict.is_refused,
         is_unapplied=outage.is_unapplied or facts.has_leader_backlog,
     )
-    return _with_observed(extended, facts) if facts.is_unproved else extended
+    return _with_observed(extended, facts) if facts.is_unconfirmed else extended
 
 
-def _end(outage: Outage, facts: _Facts) -> Outage:
+def _end(outage: Outage, facts: _OutageFacts) -> Outage:
     """Close an outage if there is evidence of recovery. The absence of symptoms is not enough."""
-    if _is_crawling(outage, facts):
+    if _is_backlog_stuck(outage, facts):
         return outage
     if (advance := _first_write_after(outage, facts)) is not None:
         return _end_with_write(outage, advance, facts)
@@ -218,24 +218,24 @@ def _is_open(outages: Sequence[Outage]) -> bool:
 # --- Retroactive detection --------------------------------------------------------------------------------------------
 
 
-def _in_hindsight(facts: _Facts) -> tuple[Outage, ...]:
+def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
     """Return the recorded outages, corrected retroactively using the current reports."""
     outages = facts.state.outages
     if _is_open(outages) and _has_ended_unseen(outages[-1], facts):
-        outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.blind_until_ns))
-    return outages if _is_open(outages) else with_restart_proofs(facts.evidence, outages)
+        outages = (*outages[:-1], replace(outages[-1], ended_ns=facts.no_data_until_ns))
+    return outages if _is_open(outages) else with_restart_outages(facts.evidence, outages)
 
 
-def _has_ended_unseen(outage: Outage, facts: _Facts) -> bool:
+def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether writes resumed during a period without data.
 
     This does not apply to refused writes, because a full database still accepts deletions.
     """
-    has_written = outage.began_ns.latest < facts.blind_until_ns == facts.history.since_ns
+    has_written = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
     return has_written and not outage.is_refused
 
 
-def _find_election(facts: _Facts, *, is_elected: bool) -> int:
+def _find_election(facts: _OutageFacts, *, is_elected: bool) -> int:
     """Return the term of a completed election not yet covered by an outage, or 0 if there is none."""
     if is_elected:
         term = facts.leadership.term or (facts.state.term or 0) + 1
@@ -252,7 +252,7 @@ def _find_election(facts: _Facts, *, is_elected: bool) -> int:
     return 0 if is_in_last_outage or has_ended_last_outage else term
 
 
-def _do_commits_show_election(facts: _Facts) -> bool:
+def _do_commits_show_election(facts: _OutageFacts) -> bool:
     """Return whether writes in two different terms imply an election, although no member reports a leader."""
     if facts.leadership.leader is not None or not facts.advances:
         return False
@@ -272,7 +272,7 @@ def _do_commits_show_election(facts: _Facts) -> bool:
 # --- Start time -------------------------------------------------------------------------------------------------------
 
 
-def _begin_with_silence(facts: _Facts) -> Outage:
+def _begin_with_silence(facts: _OutageFacts) -> Outage:
     """Create an outage that starts when too many members became unresponsive, or at a busy cluster's last write."""
     silent_ns = facts.verdict.silent_ns
     was_busy = was_busy_at(facts.evidence, silent_ns)
@@ -294,15 +294,15 @@ def _begin_with_silence(facts: _Facts) -> Outage:
     )
 
 
-def _begins_with_last_write(facts: _Facts) -> bool:
+def _begins_with_last_write(facts: _OutageFacts) -> bool:
     """Return whether the cluster was busy until the outage, so that its last write marks the start."""
     if not is_busy(facts.evidence, facts.old_advances):
         return False
 
     last_write = facts.old_advances[-1]
-    blocked_ns = facts.evidence.paced(BLOCKED_NS)
+    blocked_ns = facts.evidence.scale_duration(BLOCKED_NS)
     is_known_as_last = bool(facts.new_term) or _is_followed_by_pause(last_write, facts)
-    was_watched_since = last_write.at_ns >= max(facts.previous_end_ns, facts.blind_until_ns, facts.history.since_ns)
+    was_watched_since = last_write.at_ns >= max(facts.previous_end_ns, facts.no_data_until_ns, facts.history.since_ns)
 
     # If writes were still possible well after the last one, the clients paused first. Allow for the delay in detecting
     # a stall.
@@ -311,30 +311,30 @@ def _begins_with_last_write(facts: _Facts) -> bool:
     return is_known_as_last and was_watched_since and not have_clients_paused
 
 
-def _is_followed_by_pause(advance: WriteProgress, facts: _Facts) -> bool:
+def _is_followed_by_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
     """Return whether a status confirms that no write followed `advance`.
 
     Pushed role changes and statuses from lagging members do not count.
     """
     for status in filter(None, map(facts.evidence.status, facts.evidence.valid_observers)):
-        wait_ns = 0 if status.has_leader is False else facts.least_pause_ns
+        wait_ns = 0 if status.has_leader is False else facts.min_pause_ns
         if (status.progress or 0) >= advance.progress and status.at_ns >= advance.at_ns + wait_ns:
             return True
     return False
 
 
-def _is_begin_seen(facts: _Facts) -> bool:
+def _is_begin_seen(facts: _OutageFacts) -> bool:
     """Return whether the monitor would have detected the outage if it had started before `not_before_ns`."""
     evidence = facts.evidence
     # A monitor that has just connected cannot know whether writes were stalled already.
-    is_warming_up = facts.now_ns - facts.history.since_ns < evidence.paced(WARM_UP_NS)
+    is_warming_up = facts.now_ns - facts.history.since_ns < evidence.scale_duration(WARM_UP_NS)
     may_be_older = evidence.capabilities.reports_measurements and is_warming_up and not facts.old_advances
     # A completed election may have happened at any time during a period without data.
-    was_blind = facts.new_term and facts.blind_until_ns > facts.not_before_ns
-    return bool(facts.not_before_ns) and not (may_be_older or was_blind)
+    had_no_data = facts.new_term and facts.no_data_until_ns > facts.not_before_ns
+    return bool(facts.not_before_ns) and not (may_be_older or had_no_data)
 
 
-def _has_late_write(outage: Outage, facts: _Facts) -> bool:
+def _has_late_write(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether a late write from the old leader was observed before the election had any confirmed duration."""
     is_undated = outage.is_leaderless and not outage.shortest_ns
     return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
@@ -354,18 +354,18 @@ def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
 # --- Certainty --------------------------------------------------------------------------------------------------------
 
 
-def _certainty(outage: Outage, facts: _Facts) -> Certainty:
+def _certainty(outage: Outage, facts: _OutageFacts) -> Certainty:
     """Return the outage's overall certainty. New outages default to `PROVED` unless the reports are inconclusive."""
     if facts.verdict.is_probably_stopped:
         is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
         return Certainty.SUSPECTED if is_only_silence else Certainty.PROBABLE
-    if facts.is_unproved:
+    if facts.is_unconfirmed:
         return Certainty.PROBABLE if outage.is_probable else Certainty.LOCAL
     # Confirmation applies retroactively only if the unobserved members wrote nothing in the meantime.
     return Certainty.PROVED if _was_quiet(outage, facts) else outage.certainty
 
 
-def _with_observed(outage: Outage, facts: _Facts) -> Outage:
+def _with_observed(outage: Outage, facts: _OutageFacts) -> Outage:
     """Record which voters have been observed throughout an unconfirmed outage, and which have not."""
     voters = facts.evidence.voters
     reporting = voters & {*facts.evidence.valid_observers, *facts.verdict.blocked}
@@ -373,7 +373,7 @@ def _with_observed(outage: Outage, facts: _Facts) -> Outage:
     return replace(outage, observed=tuple(sorted_names(observed)), unobserved=tuple(sorted_names(voters - observed)))
 
 
-def _was_quiet(outage: Outage, facts: _Facts) -> bool:
+def _was_quiet(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether no write has been observed during an outage, with enough members reporting to detect one."""
     evidence = facts.evidence
     highest = facts.history.highest
@@ -385,7 +385,7 @@ def _was_quiet(outage: Outage, facts: _Facts) -> bool:
 # --- End time ---------------------------------------------------------------------------------------------------------
 
 
-def _is_crawling(outage: Outage, facts: _Facts) -> bool:
+def _is_backlog_stuck(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether there was an apply backlog and no member has since applied more than the blocking entry.
 
     That happens in an overloaded etcd, where one slow request holds up all others.
@@ -402,13 +402,13 @@ def _is_crawling(outage: Outage, facts: _Facts) -> bool:
     return outage.is_unapplied and all(count <= 1 for count in applied_counts)
 
 
-def _first_write_after(outage: Outage, facts: _Facts) -> WriteProgress | None:
+def _first_write_after(outage: Outage, facts: _OutageFacts) -> WriteProgress | None:
     # A write in the poll that still showed the outage does not count: a full database accepts deletions.
     after_ns = max(outage.lasted_until_ns + facts.period_ns // 4, outage.began_ns.latest)
     return next((advance for advance in facts.advances if advance.at_ns > after_ns), None)
 
 
-def _end_with_write(outage: Outage, advance: WriteProgress, facts: _Facts) -> Outage:
+def _end_with_write(outage: Outage, advance: WriteProgress, facts: _OutageFacts) -> Outage:
     """Close an outage at the given write. In a busy cluster, the whole gap between writes counts as downtime."""
     if not outage.was_busy_before:
         is_found_late = facts.now_ns - advance.at_ns > facts.period_ns
@@ -421,7 +421,7 @@ def _end_with_write(outage: Outage, advance: WriteProgress, facts: _Facts) -> Ou
     return replace(outage, lasted_until_ns=max(outage.lasted_until_ns, paused_until_ns), ended_ns=advance.at_ns)
 
 
-def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _Facts) -> int:
+def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _OutageFacts) -> int:
     """Return the time up to which a retroactively detected election is known to have blocked writes, or 0.
 
     Clients may also have paused, so a status without progress counts only if it came just before the new term or shows
@@ -431,15 +431,15 @@ def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _Facts) -> 
     statuses = [status for node in evidence.valid_observers for status in statuses_of(evidence, node)]
     elected_ns = min((status.at_ns for status in statuses if (status.term or 0) >= advance.term), default=since_ns)
     is_longer_than_election = elected_ns - since_ns > ELECTION_NS + facts.period_ns
-    if is_longer_than_election or not _shows_pause_of_all(advance, facts):
+    if is_longer_than_election or not _is_cluster_wide_pause(advance, facts):
         return 0
 
     proofs = (status for status in statuses if status.at_ns < elected_ns or status.uncommitted)
     until_ns = min(advance.after_ns, max((status.after_ns for status in proofs), default=0))
-    return until_ns if until_ns - since_ns >= facts.least_pause_ns else 0
+    return until_ns if until_ns - since_ns >= facts.min_pause_ns else 0
 
 
-def _shows_pause_of_all(advance: WriteProgress, facts: _Facts) -> bool:
+def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
     """Return whether the pause before `advance` was cluster-wide.
 
     A partitioned minority would instead show a large jump in progress when it catches up.
@@ -454,16 +454,16 @@ def _shows_pause_of_all(advance: WriteProgress, facts: _Facts) -> bool:
     return last_step <= max(usual_steps, default=0) + 1
 
 
-def _has_leader_again(outage: Outage, facts: _Facts) -> bool:
+def _has_leader_again(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether an election can be considered over without a confirming write.
 
     A busy cluster is expected to write soon, so it needs stronger evidence.
     """
     is_elected = _has_working_leader(outage, facts) or _has_new_term_committed(outage, facts)
-    return _is_followed_for_long(outage, facts) or (is_elected and not outage.was_busy_before)
+    return _has_stable_follower(outage, facts) or (is_elected and not outage.was_busy_before)
 
 
-def _has_working_leader(outage: Outage, facts: _Facts) -> bool:
+def _has_working_leader(outage: Outage, facts: _OutageFacts) -> bool:
     leader = facts.leadership.leader
     if leader is None or leader in facts.verdict.blocked:
         return False
@@ -473,7 +473,7 @@ def _has_working_leader(outage: Outage, facts: _Facts) -> bool:
     return not is_outdated
 
 
-def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
+def _has_new_term_committed(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether the write that revealed an election also confirms that the election is over."""
     if outage.shortest_ns or not facts.advances:
         return False
@@ -482,7 +482,7 @@ def _has_new_term_committed(outage: Outage, facts: _Facts) -> bool:
     return first.term < last.term == facts.state.term and last.at_ns >= outage.began_ns.earliest
 
 
-def _is_followed_for_long(outage: Outage, facts: _Facts) -> bool:
+def _has_stable_follower(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether a member became a follower during the outage and has remained one for several timeouts.
 
     This implies a leader, since the member would otherwise have become a candidate.

@@ -22,15 +22,15 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
     Unlike `assess_member`, this keeps a member marked as lost until its recovery is reported or cannot be observed.
     """
     silent = silent_servers(evidence)
-    present_verdicts = {
+    current_health = {
         node: assess_member(MemberFacts(node, evidence, leadership, silent.get(node)))
         for node in evidence.state.members
     }
 
-    members = {node: _keep_lost(member, evidence) for node, member in present_verdicts.items()}
+    members = {node: _keep_lost(member, evidence) for node, member in current_health.items()}
     lost = {node: _checked_ns(member) for node, member in members.items() if member.is_lost}
     if is_any_back(lost, evidence):
-        members = {node: members[node] if member.is_lost else member for node, member in present_verdicts.items()}
+        members = {node: members[node] if member.is_lost else member for node, member in current_health.items()}
 
     for node, member in members.items():
         if member.is_lost and _is_lost_from_start(node, evidence):
@@ -53,10 +53,10 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
         return replace(member, since_ns=before.since_ns)
     if before.silence and member.id in evidence.observers and evidence.observers[member.id].is_excused:
         return member
-    return before if _is_without_news(member, evidence) or _is_too_early(before, member, evidence) else member
+    return before if _is_unreported(member, evidence) or _is_too_early(before, member, evidence) else member
 
 
-def _is_without_news(member: MemberHealth, evidence: Evidence) -> bool:
+def _is_unreported(member: MemberHealth, evidence: Evidence) -> bool:
     """Return whether there are no reports about a member, even though the monitor would detect its recovery."""
     is_silent = member.id not in evidence.valid_observers and not evidence.measurements(member.id)
     would_be_seen = bool(evidence.valid_observers) and evidence.is_watched(member.id)

@@ -160,28 +160,28 @@ CASES: Final = (
     # --- Partitions inferred from the member's own statuses. These cases overlap; the first supplies the message.
     Case(
         name="in_old_term",
-        holds=lambda m: m.do_statuses_decide and m.is_in_old_term,
+        holds=lambda m: m.can_use_own_statuses and m.is_in_old_term,
         reachability=_PARTITIONED,
-        text="is still in term {m.report.present_term}",
+        text="is still in term {m.report.latest_term}",
         since_ns=lambda m: int(m.later_leader_ns),
     ),
     Case(
         name="denies_leader",
-        holds=lambda m: m.do_statuses_decide and m.denies_leader,
+        holds=lambda m: m.can_use_own_statuses and m.denies_leader,
         reachability=_PARTITIONED,
         text=_LEFT_OUT,
         since_ns=lambda m: m.leaderless_since_ns,
     ),
     Case(
         name="misses_commits",
-        holds=lambda m: m.do_statuses_decide and m.misses_commits,
+        holds=lambda m: m.can_use_own_statuses and m.misses_commits,
         reachability=_PARTITIONED,
         text="commits nothing although the others do",
         since_ns=lambda m: m.stuck_statuses[-1].at_ns,
     ),
     Case(
         name="still_left_out",
-        holds=lambda m: m.is_on_its_own and m.was_partitioned and not m.agrees_with_leader,
+        holds=lambda m: m.has_only_own_statuses and m.was_partitioned and not m.agrees_with_leader,
         reachability=_PARTITIONED,
         text="is still cut off",
     ),

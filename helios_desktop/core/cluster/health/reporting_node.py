@@ -18,7 +18,7 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
     - If `node` has a valid report, the peer qualifies only if it gets responses from other members and `node` does not.
     - Otherwise, it qualifies if `node` is already lost or is monitored directly, or if its peers failed independently
-      of each other (see `_tells_peers_apart`).
+      of each other (see `_has_independent_peer_failures`).
 
     Args:
         node: The ID of the member to check.
@@ -38,10 +38,10 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
     was_lost = before is not None and before.is_lost
     if was_lost or evidence.is_watched(node):
         return next(reporters, "")
-    return next((peer for peer in reporters if _tells_peers_apart(peer, evidence)), "")
+    return next((peer for peer in reporters if _has_independent_peer_failures(peer, evidence)), "")
 
 
-def _tells_peers_apart(reporter: str, evidence: Evidence) -> bool:
+def _has_independent_peer_failures(reporter: str, evidence: Evidence) -> bool:
     """Return whether a member's peers failed in different ways or, for a leader, at different times.
 
     A partitioned member instead loses all peers at once, and even stops getting refusals from peers that were down.

@@ -32,22 +32,22 @@ class _Downtime(NamedTuple):
     until_ns: EpochNs
 
 
-def with_restart_proofs(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
+def with_restart_outages(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
     """Return `outages` updated with any quorum loss implied by recent restarts. All given outages must have ended."""
     downtime = _without_quorum(evidence, _downtimes(evidence, outages))
     if downtime is None or _may_have_written(evidence, downtime):
         return outages
 
     # The candidate is the last outage that overlaps the downtime, or else the first one after it.
-    place = sum(outage.began_ns.earliest < downtime.until_ns for outage in outages)
-    if place and (outages[place - 1].ended_ns or 0) >= downtime.since_ns:
-        place -= 1
-    earlier = outages[:place]
-    later = outages[place:]
+    index = sum(outage.began_ns.earliest < downtime.until_ns for outage in outages)
+    if index and (outages[index - 1].ended_ns or 0) >= downtime.since_ns:
+        index -= 1
+    earlier = outages[:index]
+    later = outages[index:]
 
     # An outage observed during the downtime or the following startup is the same outage.
     if later and later[0].began_ns.earliest <= downtime.until_ns + STARTUP_NS:
-        return (*earlier, _proved(later[0], downtime, evidence).after(earlier), *later[1:])
+        return (*earlier, _confirm_outage(later[0], downtime, evidence).after(earlier), *later[1:])
     ended_ns = later[0].began_ns.earliest if later else None
     unseen = Outage(TimeBounds(downtime.earliest_ns, downtime.since_ns), downtime.until_ns, ended_ns)
     return (*earlier, unseen.after(earlier), *later)
@@ -123,7 +123,7 @@ def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
     return has_written or is_forgotten
 
 
-def _proved(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
+def _confirm_outage(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
     """Confirm an observed outage and adjust its bounds, using a known period without a quorum."""
     earliest_ns, since_ns = outage.began_ns
     was_down_earlier = downtime.since_ns < since_ns
@@ -136,10 +136,10 @@ def _proved(outage: Outage, downtime: _Downtime, evidence: Evidence) -> Outage:
     was_quiet = outage.certainty is Certainty.LOCAL and not has_missed_writes(evidence.state.writes, since_ns)
     is_length_known = outage.shortest_ns and (outage.is_proved or was_quiet)
     until_ns = max(outage.lasted_until_ns, downtime.until_ns) if is_length_known else downtime.until_ns
-    proved = replace(outage, certainty=Certainty.PROVED, lasted_until_ns=until_ns)
+    confirmed = replace(outage, certainty=Certainty.PROVED, lasted_until_ns=until_ns)
     if not was_down_earlier:
-        return proved
+        return confirmed
 
     if downtime.since_ns < earliest_ns:
         earliest_ns = downtime.earliest_ns
-    return replace(proved, began_ns=TimeBounds(earliest_ns, downtime.since_ns), is_begin_seen=True)
+    return replace(confirmed, began_ns=TimeBounds(earliest_ns, downtime.since_ns), is_begin_seen=True)

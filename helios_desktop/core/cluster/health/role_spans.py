@@ -37,7 +37,7 @@ def update_role_spans(
     """
     updated = dict(spans)
     for name, member in health.members.items():
-        term = _present_term(member, nodes.get(name), health)
+        term = _current_term(member, nodes.get(name), health)
         history = _with_earlier_loss(spans.get(name, ()), member, now_ns)
         updated[name] = _begin_span(history, RoleSpan(member.role, term, now_ns, member.reachability))
 
@@ -76,7 +76,7 @@ def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping
     return others | {new: (*earlier, *spans[old])[-MAX_ROLE_SPANS:]}
 
 
-def _present_term(member: MemberHealth, node: NodeState | None, health: ClusterHealth) -> int | None:
+def _current_term(member: MemberHealth, node: NodeState | None, health: ClusterHealth) -> int | None:
     if member.role is Role.UNKNOWN:
         return None
     if member.role is Role.LEADER:

@@ -26,7 +26,7 @@ _ALWAYS_SLOW_MS: Final = 350.0
 
 Shorter times can be normal between continents, so they count only if the link used to be much faster.
 """
-LASTS_NS: Final = 5 * NS // 2
+MIN_DURATION_NS: Final = 5 * NS // 2
 """Minimum duration of slow round trips, or of recovery from packet loss. Filters out isolated spikes."""
 _HALF_OF_SAMPLES: Final = 50
 _MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
@@ -121,13 +121,13 @@ def _interval(old: RequestCounts, new: RequestCounts, latest_report: Observation
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the trailing slow intervals if two or more span `LASTS_NS`, otherwise an empty sequence.
+    """Return the trailing slow intervals if two or more span `MIN_DURATION_NS`, otherwise an empty sequence.
 
     Args:
         intervals: The intervals of one follower from `find_intervals`, oldest first.
     """
     slow = list(takewhile(lambda interval: interval.is_slow, reversed(intervals)))[::-1]
-    return slow if len(slow) >= _MIN_SLOW and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
+    return slow if len(slow) >= _MIN_SLOW and slow[-1].at_ns - slow[0].since_ns >= MIN_DURATION_NS else ()
 
 
 def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
@@ -144,11 +144,11 @@ def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the intervals with failed requests if a link shows packet loss; otherwise an empty sequence.
 
     `intervals` are one follower's, from `find_intervals`. At least four must have both failures and responses, and the
-    last failure must be less than `LASTS_NS` before the end of the last interval.
+    last failure must be less than `MIN_DURATION_NS` before the end of the last interval.
     """
     failing = [interval for interval in intervals if interval.failed > 0]
     is_lossy = sum(interval.answered > 0 for interval in failing) >= _MIN_LOSSY
-    return failing if is_lossy and intervals[-1].at_ns - failing[-1].at_ns < LASTS_NS else ()
+    return failing if is_lossy and intervals[-1].at_ns - failing[-1].at_ns < MIN_DURATION_NS else ()
 
 
 def failed_share(intervals: Sequence[Interval]) -> float:

@@ -26,7 +26,7 @@ MIN_BACKLOG: Final = 5
 MIN_WAITING: Final = 3  # heuristic: fewer pending writes are considered in flight
 _IN_FLIGHT_S: Final = 0.1  # heuristic: several times the write latency of cloud disks
 _SLOW_WAIT_S: Final = 0.5  # heuristic: a healthy write takes milliseconds
-BEYOND_DISTANCE_MS: Final = 500
+MAX_GEOGRAPHIC_RTT_MS: Final = 500
 """Round-trip time too long to be explained by distance. etcd's documentation gives 400 ms as the global maximum."""
 SLOW_SYNC_MS: Final = 250.0  # mean WAL sync time, tuned on runs with slow disks
 HICCUP_MS: Final = 2_000  # heuristic: cloud disks routinely stall for a second
@@ -50,10 +50,10 @@ def _span_ns(statuses: Sequence[MemberStatus]) -> int:
 
 def _was_late(evidence: Evidence) -> bool:
     """Return whether the monitor stalled recently, making its delay and timeout measurements unreliable."""
-    return evidence.now_ns - evidence.state.late_ns <= evidence.paced(WARM_UP_NS)
+    return evidence.now_ns - evidence.state.late_ns <= evidence.scale_duration(WARM_UP_NS)
 
 
-def _stood_ns(evidence: Evidence, unchanged: Sequence[MemberStatus]) -> int:
+def _unchanged_for_ns(evidence: Evidence, unchanged: Sequence[MemberStatus]) -> int:
     """Return the duration for which a value has been unchanged.
 
     After a monitor stall, a lower bound is used, since the newest status may have been read long after it was sent.
@@ -90,13 +90,13 @@ def is_starved(evidence: Evidence, node: str) -> bool:
     """Return whether a member appears CPU-starved, with both status and metrics delayed by at least `STARVED_MS`.
 
     A slow disk or an overload delays only one of the two. To allow for the monitor's own link, the threshold is raised
-    by `_RETRANSMISSION` times the fastest other member's round-trip time, which is capped at `BEYOND_DISTANCE_MS`.
+    by `_RETRANSMISSION` times the fastest other member's round-trip time, which is capped at `MAX_GEOGRAPHIC_RTT_MS`.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
         return False
 
-    link_ms: float = BEYOND_DISTANCE_MS
+    link_ms: float = MAX_GEOGRAPHIC_RTT_MS
     for other in evidence.valid_observers.keys() - {node}:
         trips_ns = sorted(status.at_ns - status.after_ns for status in statuses_of(evidence, other)[-6:])
         if trips_ns:
@@ -121,7 +121,7 @@ def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
 
     The window is `REQUEST_TIMEOUT_NS` plus `MEASUREMENT_VALID_NS`, scaled by the polling slowdown factor.
     """
-    since_ns = evidence.now_ns - evidence.paced(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
+    since_ns = evidence.now_ns - evidence.scale_duration(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
 
 
@@ -132,7 +132,7 @@ def has_slow_syncs(evidence: Evidence, node: str) -> bool:
     return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS
 
 
-def piles_up(evidence: Evidence, node: str) -> bool:
+def has_write_backlog(evidence: Evidence, node: str) -> bool:
     """Return whether the member has at least a second's worth of pending writes, and the backlog is not draining."""
     pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
     backlog = max(MIN_BACKLOG, _applied_per_s(statuses_of(evidence, node)[-3:]))
@@ -162,13 +162,13 @@ def slow_wait_s(evidence: Evidence) -> float:
     """
     # Round trips first measured after writes slowed down already include the delay, so they cannot be the baseline.
     history = evidence.state.writes
-    was_fast = history.slowed_ns > history.since_ns + evidence.paced(2 * WARM_UP_NS)
+    was_fast = history.slowed_ns > history.since_ns + evidence.scale_duration(2 * WARM_UP_NS)
     delayed_ns = history.slowed_ns if was_fast else evidence.now_ns
 
     observers = evidence.valid_observers.values()
     trips = (trip.value for observer in observers for trip in observer.report.round_trips.values())
     usual_ms = (min(trip.ms, trip.usual_ms) for trip in trips if trip.first_ns <= delayed_ns)
-    longest_ms = max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0)
+    longest_ms = max((ms for ms in usual_ms if ms < MAX_GEOGRAPHIC_RTT_MS), default=0)
     return _SLOW_WAIT_S + 2 * longest_ms / 1000
 
 
@@ -215,9 +215,9 @@ def why_blocked(evidence: Evidence, node: str) -> str:
 
     if evidence.has_no_leader(node):
         return "" if _may_be_normal_election(evidence, node) else "has no leader"
-    if evidence.leader_of(node) is None and _votes_in_vain(evidence, statuses):
+    if evidence.leader_of(node) is None and _has_failed_elections(evidence, statuses):
         return "has no leader"
-    if is_stuck_leader(evidence, node) or _appends_in_vain(evidence, statuses):
+    if is_stuck_leader(evidence, node) or _appends_without_commits(evidence, statuses):
         return "commits nothing, although writes are pending"
     return _why_not_applying(evidence, node)
 
@@ -228,7 +228,7 @@ def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
     This only applies to members that would report the election's result promptly.
     """
     observer = evidence.observers[node]
-    blocked_ns = evidence.paced(BLOCKED_NS)
+    blocked_ns = evidence.scale_duration(BLOCKED_NS)
     reports_quickly = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
     if not reports_quickly or observer.report.role is None:
         return False
@@ -242,7 +242,7 @@ def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
 def _why_not_applying(evidence: Evidence, node: str) -> str:
     """Return the reason why a member's applied index is stalled, or "" if it is advancing or may just be idle."""
     unchanged = unchanged_statuses(statuses_of(evidence, node), "applied_index")
-    if _stood_ns(evidence, unchanged) < evidence.paced(BLOCKED_NS):
+    if _unchanged_for_ns(evidence, unchanged) < evidence.scale_duration(BLOCKED_NS):
         return ""
     if (unchanged[0].unapplied and unchanged[1].unapplied) or measured_twice(evidence, node, "pending"):
         return "applies nothing, although writes are pending"
@@ -261,7 +261,7 @@ def _has_lost_majority(evidence: Evidence, leader: str) -> bool:
     return status is not None and status.role is Role.LEADER and evidence.can_commit(leader) is False
 
 
-def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
+def _has_failed_elections(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
     """Return whether a follower has gone through two elections, its own or a candidate's, without a commit."""
     unchanged = unchanged_statuses(statuses, "commit_index")
     if len({status.term for status in unchanged[:3] if status.leader is None}) < 3:
@@ -273,10 +273,10 @@ def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool
     return any(status.role is Role.CANDIDATE for status in (*unchanged, *rivals))
 
 
-def _appends_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
+def _appends_without_commits(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
     """Return whether a member's log grows without any commits, as happens when its leader has no majority."""
     waiting = list(takewhile(lambda status: status.uncommitted, unchanged_statuses(statuses, "commit_index")))
-    has_lasted = _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS)
+    has_lasted = _unchanged_for_ns(evidence, waiting) >= evidence.scale_duration(STOPPED_NS)
     return has_lasted and waiting[0].uncommitted > waiting[-1].uncommitted
 
 
@@ -296,10 +296,10 @@ def is_stuck_leader(evidence: Evidence, node: str) -> bool:
         waiting = unchanged
     else:
         waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, unchanged))
-    return _stood_ns(evidence, waiting) >= evidence.paced(STOPPED_NS)
+    return _unchanged_for_ns(evidence, waiting) >= evidence.scale_duration(STOPPED_NS)
 
 
-def has_waiting(evidence: Evidence, node: str) -> bool:
+def has_pending_writes(evidence: Evidence, node: str) -> bool:
     """Return whether the member has uncommitted or unapplied entries, or pending or failed client writes."""
     measurements = evidence.measurements(node)
     if measurements and (measurements[-1].pending or measurements[-1].failed):

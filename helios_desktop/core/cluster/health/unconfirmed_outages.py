@@ -20,7 +20,7 @@ _RETURN_NS: Final = 12 * NS
 """Time allowed for reconnecting to a recovered node, which may already be committing: two attempts, 5 s apart."""
 
 
-def withdraw_guesses(
+def withdraw_unconfirmed_outages(
     state: ClusterState, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict
 ) -> ClusterState:
     """Move suspected outages without supporting evidence from `state.outages` to `state.withdrawn_outages`.
@@ -41,8 +41,8 @@ def withdraw_guesses(
         return _has_committed_while_silent(outage, evidence, verdict) or _have_all_kept_running(outage, evidence)
 
     outages = (outage for incident in state.open_incidents for outage in incident.outages)
-    guesses = (outage for outage in outages if outage.is_probable and outage.ended_ns and outage in state.outages)
-    withdrawn = tuple(filter(is_unsupported, guesses))
+    unconfirmed = (outage for outage in outages if outage.is_probable and outage.ended_ns and outage in state.outages)
+    withdrawn = tuple(filter(is_unsupported, unconfirmed))
     if not withdrawn:
         return state
     return replace(
@@ -52,7 +52,7 @@ def withdraw_guesses(
     )
 
 
-def restore_guesses(state: ClusterState) -> ClusterState:
+def restore_withdrawn_outages(state: ClusterState) -> ClusterState:
     """Restore withdrawn outages that a newly detected restart supports.
 
     A restart may be detected late, because nodes can recover before their gateways do.

@@ -61,12 +61,12 @@ def _is_silent(observer: ObserverState, evidence: Evidence) -> bool:
         return False  # an automatically discovered address may never be reachable from here
 
     period_ns = observer.capabilities.status_period_ns
-    blind_until_ns = (state.blind_spans[-1].until_ns or evidence.now_ns) if state.blind_spans else 0
+    no_data_until_ns = (state.blind_spans[-1].until_ns or evidence.now_ns) if state.blind_spans else 0
     if observer.connection.failure is Cause.REFUSED:
         # Wait until the other members have reported again, so that the impact on writes is known.
-        return evidence.now_ns > max(observer.gone_ns, blind_until_ns + _MARGIN_NS) + period_ns
+        return evidence.now_ns > max(observer.gone_ns, no_data_until_ns + _MARGIN_NS) + period_ns
 
-    watched_ns = max(blind_until_ns, awake_since_ns(state)) + period_ns
+    watched_ns = max(no_data_until_ns, awake_since_ns(state)) + period_ns
     if observer.answers_without_status:
         return evidence.now_ns > watched_ns + _MARGIN_NS
 

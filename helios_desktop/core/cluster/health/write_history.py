@@ -85,7 +85,7 @@ def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None
     return replace(history, led_ns=led_ns) if led_ns > history.led_ns else history
 
 
-def track_verdict(history: WriteHistory, verdict: WriteVerdict, now_ns: EpochNs) -> WriteHistory:
+def track_slow_writes(history: WriteHistory, verdict: WriteVerdict, now_ns: EpochNs) -> WriteHistory:
     """Extend the slow-write period in `history` to `now_ns` if writes are currently slow.
 
     The period is cleared after ten minutes without slow writes.

@@ -1,6 +1,6 @@
 """Determine whether the cluster can process writes. Single source of truth for write availability.
 
-The `_VERDICTS` decision table is evaluated against `_Facts`. Having a leader does not imply that writes work, and
+The `_VERDICTS` decision table is evaluated against `_WriteFacts`. Having a leader does not imply that writes work, and
 neither does an advancing etcd commit index, which also counts rejected entries. The evidence is `MemberStatus.progress`
 and each member's symptoms (see `symptoms.py`).
 """
@@ -34,7 +34,7 @@ _MIN_IDLE_NS: Final = 5 * NS  # heuristic: shorter pauses are not worth reportin
 _SUSPICIOUS_NS: Final = 600 * NS
 """Period after regular writes stop in which "idle" requires evidence that none are pending (a round number)."""
 KEPT_ADVANCES: Final = 9  # heuristic: enough to estimate the usual gap between writes
-_MOSTLY: Final = 0.5  # heuristic: a link is late if at least half of the requests fail
+_LOSSY_FRACTION: Final = 0.5  # heuristic: a link is late if at least half of the requests fail
 _UNKNOWN: Final = "It is unknown whether writes work."
 
 
@@ -77,7 +77,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
         return self.name == "refused"
 
 
-class _Facts:
+class _WriteFacts:
     """Inputs to the write availability decision table.
 
     Attributes:
@@ -114,7 +114,7 @@ class _Facts:
         return latest is not None and bool(latest.alarms)
 
     @cached_property
-    def untroubled_measurements(self) -> Mapping[str, Sequence[Measurement]]:
+    def failure_free_measurements(self) -> Mapping[str, Sequence[Measurement]]:
         """Recent measurements by voter. Empty unless a quorum is measured, has a leader and has no failed writes."""
         evidence = self.evidence
         by_voter = {}
@@ -136,7 +136,9 @@ class _Facts:
         Their statuses are delayed too, so syncs are the only evidence of progress.
         """
         slow = tuple(
-            node for node in sorted_names(self.untroubled_measurements) if symptoms.has_slow_syncs(self.evidence, node)
+            node
+            for node in sorted_names(self.failure_free_measurements)
+            if symptoms.has_slow_syncs(self.evidence, node)
         )
         return slow if self.evidence.lacks_quorum_without(len(slow)) else ()
 
@@ -148,7 +150,7 @@ class _Facts:
             has_waited_throughout = all(measurement.pending and measurement.since_ns for measurement in measurements)
             return bool(measurements[-1].pending) and not has_waited_throughout
 
-        per_voter = self.untroubled_measurements.values()
+        per_voter = self.failure_free_measurements.values()
         pending_writes = sum(measurements[-1].pending for measurements in per_voter)
         return pending_writes < symptoms.MIN_WAITING and any(map(has_begun_to_wait, per_voter))
 
@@ -177,11 +179,11 @@ class _Facts:
     @cached_property
     def all_seen_are_blocked(self) -> bool:
         """Whether every responding voter is blocked and no write has been observed recently."""
-        is_quiet = self.quiet_ns > self.evidence.paced(symptoms.STOPPED_NS) and not self.is_too_early_to_tell
+        is_quiet = self.quiet_ns > self.evidence.scale_duration(symptoms.STOPPED_NS) and not self.is_too_early_to_tell
         return is_quiet and not self.wrote_just_now and bool(self.responding) and self.responding <= self.blocked.keys()
 
     @property
-    def outage_goes_on(self) -> bool:
+    def is_outage_ongoing(self) -> bool:
         """Whether a sustained outage shows no evidence of recovery: no write, leader or stable follower.
 
         The follower role alone is not enough: a Go node holds it for an election timeout after starting or voting.
@@ -311,12 +313,12 @@ class _Facts:
         if not evidence.capabilities.reports_measurements or (is_measured and not self.is_connecting):
             return False
         steady_ns = min(observer.freshness.steady_ns or 0 for observer in evidence.valid_observers.values())
-        return evidence.now_ns - steady_ns < evidence.paced(symptoms.WARM_UP_NS)
+        return evidence.now_ns - steady_ns < evidence.scale_duration(symptoms.WARM_UP_NS)
 
     # Evidence that writes work
 
     @cached_property
-    def is_led(self) -> bool:
+    def has_working_leader(self) -> bool:
         """Whether there is a leader that has not reported losing its majority."""
         leaders = [self.leadership.leader] if self.leadership.leader else self.claimants
         return bool(self.leadership.exists) and all(self.evidence.can_commit(node) is not False for node in leaders)
@@ -325,12 +327,12 @@ class _Facts:
     def sees_only_followers(self) -> bool:
         """Whether the last write was in the latest term, reported only by followers that never name their leader."""
         observers = self.evidence.valid_observers.values()
-        term = max(observer.report.present_term or 0 for observer in observers)
+        term = max(observer.report.latest_term or 0 for observer in observers)
         advances = self.history.advances
         if not advances or advances[-1].term != term:
             return False
 
-        in_term = (observer for observer in observers if observer.report.present_term in (None, term))
+        in_term = (observer for observer in observers if observer.report.latest_term in (None, term))
         return all(
             observer.report.has_role(Role.FOLLOWER) and not observer.capabilities.names_leader for observer in in_term
         )
@@ -338,8 +340,8 @@ class _Facts:
     @cached_property
     def wrote_just_now(self) -> bool:
         """Whether the latest statuses showed a write. This evidence expires sooner if there is no leader."""
-        period_ns = self.evidence.capabilities.status_period_ns if self.is_led else 0
-        return self.quiet_ns <= period_ns + self.evidence.paced(2 * NS) and not self.has_paused
+        period_ns = self.evidence.capabilities.status_period_ns if self.has_working_leader else 0
+        return self.quiet_ns <= period_ns + self.evidence.scale_duration(2 * NS) and not self.has_paused
 
     @cached_property
     def has_paused(self) -> bool:
@@ -362,14 +364,14 @@ class _Facts:
         return ()
 
     @property
-    def nothing_waits(self) -> bool:
+    def has_no_pending_writes(self) -> bool:
         """Whether there are active members, and none of them is blocked or has pending writes."""
         evidence = self.evidence
         active = self.active
         has_just_connected = all(len(symptoms.statuses_of(evidence, node)) < 2 for node in active)
         if not active or (has_just_connected and evidence.capabilities.reports_measurements):
             return False
-        return not any(node in self.blocked or symptoms.has_waiting(evidence, node) for node in active)
+        return not any(node in self.blocked or symptoms.has_pending_writes(evidence, node) for node in active)
 
     @cached_property
     def usual_pause_ns(self) -> int:
@@ -396,7 +398,9 @@ class _Facts:
     @property
     def wrote_as_usual(self) -> bool:
         """Whether the last write was within three typical pauses, which prevents flapping under infrequent writes."""
-        return self.quiet_ns <= min(max(3 * self.usual_pause_ns, self.evidence.paced(_MIN_IDLE_NS)), commits.MAX_GAP_NS)
+        return self.quiet_ns <= min(
+            max(3 * self.usual_pause_ns, self.evidence.scale_duration(_MIN_IDLE_NS)), commits.MAX_GAP_NS
+        )
 
     @property
     def paused_unmeasured(self) -> bool:
@@ -413,15 +417,15 @@ class _Facts:
         evidence = self.evidence
         seen_ns = idle_ns(evidence.state)
         is_pause_seen = self.has_paused and seen_ns == self.quiet_ns
-        is_long = is_pause_seen or seen_ns > evidence.capabilities.status_period_ns + evidence.paced(2 * NS)
+        is_long = is_pause_seen or seen_ns > evidence.capabilities.status_period_ns + evidence.scale_duration(2 * NS)
         return idle_text(evidence.state) if is_long and self.history.highest else "No writes seen yet."
 
 
 def idle_ns(state: ClusterState) -> int:
     """Return the duration for which the cluster has been monitored without any write."""
     wrote_ns = state.writes.advances[-1].at_ns if state.writes.advances else 0
-    blind_ns = (state.blind_spans[-1].until_ns or state.now_ns) if state.blind_spans else 0
-    return state.now_ns - max(state.writes.since_ns, wrote_ns, blind_ns, status_resumed_ns(state))
+    no_data_until_ns = (state.blind_spans[-1].until_ns or state.now_ns) if state.blind_spans else 0
+    return state.now_ns - max(state.writes.since_ns, wrote_ns, no_data_until_ns, status_resumed_ns(state))
 
 
 def idle_text(state: ClusterState) -> str:
@@ -433,7 +437,7 @@ class _Row(NamedTuple):
     """One row of the decision table. `text` may contain `{quiet}` (the idle message) and `{age}` (the idle time)."""
 
     name: str
-    holds: Callable[[_Facts], object]
+    holds: Callable[[_WriteFacts], object]
     writes: Writes
     text: str = ""
 
@@ -455,7 +459,9 @@ _VERDICTS: Final = (
     _Row("no_quorum", lambda f: f.all_seen_are_blocked and f.quorum_is_blocked, Writes.STOPPED),
     _Row("silent_quorum", lambda f: f.quorum_is_silent, Writes.UNKNOWN, "Writes are probably stopped."),
     _Row("blocked_here", lambda f: f.all_seen_are_blocked and not f.is_connecting, Writes.UNKNOWN, _BLOCKED_HERE),
-    _Row("still_blocked", lambda f: f.outage_goes_on, Writes.UNKNOWN, "No write has been seen since the outage began."),
+    _Row(
+        "still_blocked", lambda f: f.is_outage_ongoing, Writes.UNKNOWN, "No write has been seen since the outage began."
+    ),
     _Row("unobserved", lambda f: not f.evidence.valid_observers, Writes.UNKNOWN),
     _Row("electing", lambda f: f.leadership.exists is False or f.leader_has_gone, Writes.UNKNOWN),
     _Row("too_few", lambda f: f.quorum_is_lost, Writes.UNKNOWN),
@@ -465,7 +471,7 @@ _VERDICTS: Final = (
     _Row("writing", lambda f: f.wrote_just_now, Writes.WORKING),
     _Row("following", lambda f: f.sees_only_followers and f.wrote_on_time, Writes.WORKING),
     _Row("overdue", lambda f: f.sees_only_followers and f.wrote_as_usual, Writes.UNKNOWN),
-    _Row("waiting", lambda f: not (f.is_led and f.nothing_waits), Writes.UNKNOWN),
+    _Row("waiting", lambda f: not (f.has_working_leader and f.has_no_pending_writes), Writes.UNKNOWN),
     _Row("usual_pause", lambda f: f.wrote_as_usual and not f.has_paused, Writes.WORKING),
     _Row("unmeasured", lambda f: f.paused_unmeasured, Writes.UNKNOWN, _UNMEASURED),
     _Row("quorum_unconfirmed", lambda f: f.awaits_quorum, Writes.UNKNOWN),
@@ -482,7 +488,7 @@ def evaluate_writes(evidence: Evidence, leadership: Leadership, members: Mapping
         leadership: The result of `find_leadership`.
         members: The result of `assess_members`.
     """
-    facts = _Facts(evidence, leadership, members)
+    facts = _WriteFacts(evidence, leadership, members)
     row = next(row for row in _VERDICTS if row.holds(facts))
 
     template = row.text or _TEXTS[row.writes]
@@ -501,7 +507,7 @@ def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, Mem
     """Return whether each write has to wait for a follower whose responses are slow or mostly missing."""
 
     def is_late(intervals: Sequence[Interval]) -> bool:
-        return bool(slow_intervals(intervals)) or failed_share(lossy_intervals(intervals)) >= _MOSTLY
+        return bool(slow_intervals(intervals)) or failed_share(lossy_intervals(intervals)) >= _LOSSY_FRACTION
 
     links = find_intervals(evidence, leader, members)
     late_voters = sum(is_late(intervals) for peer, intervals in links.items() if peer in evidence.voters)
@@ -521,11 +527,11 @@ def _find_troubled(evidence: Evidence, active: Sequence[str], blocked: Mapping[s
 
     if evidence.state.outages:
         ended_ns = evidence.state.outages[-1].ended_ns or evidence.now_ns
-        if evidence.now_ns - ended_ns < evidence.paced(symptoms.REQUEST_TIMEOUT_NS):
+        if evidence.now_ns - ended_ns < evidence.scale_duration(symptoms.REQUEST_TIMEOUT_NS):
             return ()  # current failures are requests sent during the outage
 
     nodes = tuple(
-        node for node in active if symptoms.piles_up(evidence, node) or symptoms.keeps_failing(evidence, node)
+        node for node in active if symptoms.has_write_backlog(evidence, node) or symptoms.keeps_failing(evidence, node)
     )
     if nodes or symptoms.waiting_s(evidence, active) < symptoms.slow_wait_s(evidence):
         return nodes

@@ -16,9 +16,9 @@ from helios_desktop.core.cluster.history.series import (
 from helios_desktop.core.cluster.history.series_store import SeriesStore
 from helios_desktop.core.cluster.ingest.staleness import (
     SentMetric,
+    current_metric,
+    current_metrics,
     metrics_valid_since_ns,
-    present_metric,
-    present_metrics,
 )
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_protocol.messages import Metric
@@ -50,12 +50,12 @@ def choose_metrics(store: SeriesStore, state: ClusterState, names: Collection[st
         _sample(store, state, ())
 
 
-def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState, observer: ObserverState) -> None:
+def sample_metrics(store: SeriesStore, before: ClusterState, after: ClusterState, observer: ObserverState) -> None:
     """Record the metric samples that a server sent between two states, and end its stale series."""
     old_observer = before.observers.get(observer.name) or ObserverState(observer.name)
     is_sent = observer.report.metrics is not old_observer.report.metrics
     if is_sent and not observer.connection.is_catching_up:
-        _admit_changed(store, before, present_metrics(before, old_observer), present_metrics(after, observer))
+        _admit_changed(store, before, current_metrics(before, old_observer), current_metrics(after, observer))
     if is_sent or metrics_valid_since_ns(before, old_observer) != metrics_valid_since_ns(after, observer):
         _sample(store, after, (observer,))
 
@@ -65,8 +65,8 @@ def follow_metrics(store: SeriesStore, before: ClusterState, after: ClusterState
     for name, mean in (observer.report.means or {}).items():
         if name not in names:
             continue
-        earlier = present_metric(before, old_observer, name)
-        latest = present_metric(after, observer, name)
+        earlier = current_metric(before, old_observer, name)
+        latest = current_metric(after, observer, name)
         if earlier is not None and is_sent:
             valid_s = valid_for_s(after.now_ns - earlier.at_ns)
         elif is_sent and latest is not None and not latest.metric.observations:
@@ -127,7 +127,7 @@ def _wanted_names(state: ClusterState, ranked_names: Sequence[str]) -> set[str]:
     """Return the metrics to sample, up to the limit: first `ranked_names`, then the others in the order sent."""
     present: dict[str, object] = {}
     for observer in state.observers.values():
-        present |= present_metrics(state, observer)
+        present |= current_metrics(state, observer)
 
     limit = history_limit(state)
     candidates = (*ranked_names, *islice(present, limit))
@@ -136,7 +136,7 @@ def _wanted_names(state: ClusterState, ranked_names: Sequence[str]) -> set[str]:
 
 
 def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverState, names: set[str]) -> None:
-    metrics = present_metrics(state, observer)
+    metrics = current_metrics(state, observer)
     kinds = {name: metric_kind(metrics[name]) for name in sorted(names) if name in metrics}
     for key, series in store.of_kinds(*METRIC_KINDS):
         required_kind = "counter" if key.kind == "mean" else key.kind  # histograms are treated as counters

@@ -82,7 +82,7 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
     def end_ns(until_ns: int | None) -> int:
         return state.now_ns if until_ns is None else until_ns
 
-    blind = [
+    no_data = [
         LeadershipInterval(None, None, span.since_ns, end_ns(span.until_ns), is_known=False, is_blind=True)
         for span in state.blind_spans
     ]
@@ -100,7 +100,7 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
     # leader that kept its role while committing nothing.
     fully_leaderless = [interval for interval in leaderless if interval.outage and not interval.outage.had_leader]
     uncertain = list(_uncertain_ends(leaderless, with_leader, state.now_ns))
-    return _flatten([blind, fully_leaderless, uncertain, with_leader, leaderless], state)
+    return _flatten([no_data, fully_leaderless, uncertain, with_leader, leaderless], state)
 
 
 def _flatten(layers: Sequence[Sequence[LeadershipInterval]], state: ClusterState) -> tuple[LeadershipInterval, ...]:
@@ -171,5 +171,5 @@ def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> Leaders
 
 def unknown_ns(state: ClusterState, since_ns: EpochNs, until_ns: EpochNs) -> int:
     """Return the total time between `since_ns` and `until_ns` in which the leader was unknown for lack of data."""
-    blind = (interval for interval in leadership_intervals(state) if interval.is_blind)
-    return sum(max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns)) for interval in blind)
+    no_data = (interval for interval in leadership_intervals(state) if interval.is_blind)
+    return sum(max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns)) for interval in no_data)

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterator
 from typing import Final
 
-from helios_desktop.core.cluster.history.metric_history import follow_metrics
+from helios_desktop.core.cluster.history.metric_history import sample_metrics
 from helios_desktop.core.cluster.history.series import (
     ALL_RPCS,
     ROUND_TRIP_VALID_S,
@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.history.series_store import SeriesStore, origin_of
 from helios_desktop.core.cluster.ingest.counter_samples import is_rate_interval
-from helios_desktop.core.cluster.ingest.staleness import last_off_ns, present_latency, stats_by_rpc
+from helios_desktop.core.cluster.ingest.staleness import current_latency, last_off_ns, stats_by_rpc
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, IntervalMean, ObserverState
@@ -48,17 +48,17 @@ def add_samples(store: SeriesStore, before: ClusterState, after: ClusterState, o
     old_status = None if old_observer is None else old_observer.report.status
     has_status = observer is not None and observer.report.status is not old_status
 
-    if after.term != before.term or (has_status and observer is _find_stand_in(after)):
+    if after.term != before.term or (has_status and observer is _find_fallback_observer(after)):
         _add_term(store, after, observation.received_ns)
     if after.nodes is not before.nodes:
         _add_lags(store, before, after)
 
     if observer is None or observation.kind is Kind.SENT:
         for other in after.observers.values():
-            follow_metrics(store, before, after, other)
+            sample_metrics(store, before, after, other)
     else:
-        follow_metrics(store, before, after, observer)
-    _follow_ranges(store, before, after, observation)
+        sample_metrics(store, before, after, observer)
+    _sample_ranges(store, before, after, observation)
 
     if observer is None or observer.connection.is_catching_up:
         return  # the gateway repeats old values after a reconnect
@@ -109,7 +109,7 @@ def _add_reported(
             since_ns = max(last_latency.at_ns, observer.connection.connected_ns)
             valid_s = _slow_valid_s(latency.at_ns - since_ns)
         _add_latency(store, state, observer, key_observer, (previous, latency.value), valid_s)
-    if has_status and old_observer is not None and (is_leader or observer is _find_stand_in(state)):
+    if has_status and old_observer is not None and (is_leader or observer is _find_fallback_observer(state)):
         _add_commit_rate(store, state, old_observer, observer)
 
 
@@ -138,7 +138,7 @@ def _add_latency(
                 store.append(key, value, state, observer, state.now_ns, valid_s=valid_s)
 
 
-def _follow_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
+def _sample_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
     """Sample min/avg/max latency for servers without percentiles, using one server at a time."""
     old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
@@ -259,7 +259,7 @@ def _has_rejoined(before: ObserverState, after: ObserverState) -> bool:
         return False
     previous = before.report.statuses[-1]
     was_silent = _last_interval_ns(before) > max(after.stale_after_ns, 2 * _last_interval_ns(after))
-    return was_silent or previous.has_leader is False or previous.term != after.report.present_term
+    return was_silent or previous.has_leader is False or previous.term != after.report.latest_term
 
 
 def _add_term(store: SeriesStore, state: ClusterState, now_ns: int) -> None:
@@ -309,7 +309,7 @@ def _find_range_reporter(state: ClusterState) -> ObserverState | None:
     off_ns = last_off_ns(state, Topic.LATENCY)
 
     def has_ranges(observer: ObserverState) -> bool:
-        latency = present_latency(observer, state.now_ns)
+        latency = current_latency(observer, state.now_ns)
         return latency is not None and latency.at_ns >= off_ns and bool(_ranges(observer))
 
     def rank(observer: ObserverState) -> tuple[bool, bool, str]:
@@ -329,7 +329,7 @@ def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
     return after.reachable or after.aggregated is None or after != before
 
 
-def _find_stand_in(state: ClusterState) -> ObserverState | None:
+def _find_fallback_observer(state: ClusterState) -> ObserverState | None:
     """Return the first server with a current status, used for the commit rate while the leader is not reporting."""
     for observer in state.observers.values():
         if not observer.freshness.is_stale and not observer.report.stopped:

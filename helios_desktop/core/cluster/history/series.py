@@ -108,7 +108,7 @@ class SeriesKey(Struct, frozen=True, order=True):
         return self.kind == "rpc_range" and self.stat in ("min", "max")
 
 
-class Sampled(Protocol):
+class SeriesLike(Protocol):
     """Read-only time series interface, implemented by `Series` and by series derived from one."""
 
     @property
@@ -141,7 +141,7 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         period_s: The typical sampling interval. Used with `origin` to decide whether the next sample starts a new
             segment.
         origin: The `origin` that was passed to `Series.append` with the last sample.
-        ends_s: See `Sampled.ends_s`. Later tails override these entries, and may repeat samples.
+        ends_s: See `SeriesLike.ends_s`. Later tails override these entries, and may repeat samples.
     """
 
     times: bytes
@@ -202,7 +202,9 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         return replace(self, times=times[indices].tobytes(), values=values[indices].tobytes())
 
 
-def arrays_of(tails: Sequence[SeriesTail], limit: int = 0) -> tuple[Array, Array, list[float], dict[float, float]]:
+def concatenate_tails(
+    tails: Sequence[SeriesTail], limit: int = 0
+) -> tuple[Array, Array, list[float], dict[float, float]]:
     """Concatenate successive tails of one series.
 
     Args:
@@ -252,7 +254,7 @@ class Series:
         self.version = 0
         """Counter that is incremented for each new sample and each change to `ends_s`."""
         self.ends_s: dict[float, float] = {}
-        """Expiry time of each segment's last sample. See `Sampled.ends_s`."""
+        """Expiry time of each segment's last sample. See `SeriesLike.ends_s`."""
         self.last_s = -math.inf
         """Time of the latest sample, or negative infinity if the series is empty."""
         self.origin = ""
@@ -324,7 +326,7 @@ class Series:
         Raises:
             ValueError: A value or the order of the times is invalid.
         """
-        times, values, breaks_s, ends_s = arrays_of(tails, CAPACITY)
+        times, values, breaks_s, ends_s = concatenate_tails(tails, CAPACITY)
 
         series = cls()
         series._times.frombytes(times.astype(float).tobytes())

@@ -4,7 +4,7 @@ from typing import Final
 
 import numpy as np
 
-from helios_desktop.core.cluster.history.series import Array, Sampled
+from helios_desktop.core.cluster.history.series import Array, SeriesLike
 
 TREND_S: Final = 30.0
 """Window for computing the lag trend, covering six status messages."""
@@ -14,7 +14,7 @@ _STEPS: Final = 10_000
 """Number of recent intervals used to compute the median sampling interval."""
 
 
-def catch_up_s(lag: Sampled, at_s: float) -> float | None:
+def catch_up_s(lag: SeriesLike, at_s: float) -> float | None:
     """Estimate the seconds until a member catches up, by extrapolating its lag over the `TREND_S` before `at_s`.
 
     Args:
@@ -46,7 +46,7 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
     return float(values[-1]) / -slope if slope < 0 else None
 
 
-SUMMED_UP_S: Final = 7.5
+MAX_SAMPLE_SPAN_S: Final = 7.5
 """Maximum time span that one sample represents: one and a half status periods."""
 
 

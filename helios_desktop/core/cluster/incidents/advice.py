@@ -69,21 +69,23 @@ def _fault_steps(
     starts = {other.node: time_text(other.since_ns) for other in incident.faults if other.cause == fault.cause}
     others = [f"{node} ({starts[node]})" if node in starts else node for node in nodes[1:]]
 
-    words = _words(nodes, state) | {"at": time_text(fault.since_ns), "others": members_text(others)}
+    variables = _template_variables(nodes, state) | {"at": time_text(fault.since_ns), "others": members_text(others)}
     advice = _templates(rule, rule.variant(incident.clues, nodes), is_over=over_ns is not None)
-    if over_ns is None and fault.is_probable and rule.doubt:
-        advice[0] = advice[0]._replace(why=f"{advice[0].why} {rule.doubt}".lstrip())
+    if over_ns is None and fault.is_probable and rule.caveat:
+        advice[0] = advice[0]._replace(why=f"{advice[0].why} {rule.caveat}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
         example = "The commands use {node} only as an example: check each of {nodes}."
         advice[0] = advice[0]._replace(why=f"{advice[0].why} {example}".lstrip())
     elif others:
         advice = _for_all_members(advice)
 
-    def filled(template: str) -> str:
-        return with_noun(template, state.noun).format_map(words)
+    def render(template: str) -> str:
+        return with_noun(template, state.noun).format_map(variables)
 
-    advice = [step._replace(what=filled(step.what), why=filled(step.why)) for step in advice]
-    return adviser_of(state.observers.values()).complete(advice, state, nodes, _period(fault.since_ns, over_ns))
+    advice = [step._replace(what=render(step.what), why=render(step.why)) for step in advice]
+    return adviser_of(state.observers.values()).complete(
+        advice, state, nodes, _journalctl_range(fault.since_ns, over_ns)
+    )
 
 
 def _for_all_members(advice: list[Step]) -> list[Step]:
@@ -93,7 +95,7 @@ def _for_all_members(advice: list[Step]) -> list[Step]:
     return [step._replace(why=f"{step.why} {addition}".lstrip()) if step is first else step for step in advice]
 
 
-def _words(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
+def _template_variables(nodes: Sequence[str], state: ClusterState) -> dict[str, str]:
     """Return the template variables that describe `nodes` and their peers."""
     hosts = _find_hosts(state)
     node = nodes[0] if nodes else ""
@@ -174,7 +176,7 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
     return advice or list(_lag_steps(state, node))
 
 
-def _period(since_ns: int, over_ns: int | None) -> str:
+def _journalctl_range(since_ns: int, over_ns: int | None) -> str:
     """Return journalctl time range options for an incident, in whole minutes. UTC makes them work on any host."""
     ends = {"-S": since_ns - _MINUTE_NS}
     if over_ns is not None:

@@ -100,11 +100,11 @@ def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
     candidates = list(_candidates(spans))
     causes = [candidate for candidate in candidates if candidate.rule.scope is not Scope.EFFECT]
     effects = [candidate for candidate in candidates if candidate.rule.scope is Scope.EFFECT]
-    troubles = _meaningful(causes) + _unexplained(effects, causes)
+    problems = _significant_causes(causes) + _unexplained_effects(effects, causes)
 
     # A candidate explained by another is a symptom. Assign it to the root cause that it overlaps most.
-    explainers = [trouble for trouble in troubles if trouble.rule.explains]
-    roots = [trouble for trouble in troubles if not any(other.explains(trouble) for other in explainers)]
+    explainers = [problem for problem in problems if problem.rule.explains]
+    roots = [problem for problem in problems if not any(other.explains(problem) for other in explainers)]
     symptoms: dict[_Candidate, list[_Candidate]] = {root: [] for root in roots}
     for cause in causes:
         owners = [root for root in roots if root.explains(cause)]
@@ -129,9 +129,9 @@ def with_observed_faults(incident: Incident) -> Incident:
     return replace(incident, faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)))
 
 
-def is_pattern(trouble: Fault | FindingSpan) -> bool:
+def is_pattern(problem: Fault | FindingSpan) -> bool:
     """Return whether a fault or span comes from a pattern rule, or False if the rule is unknown."""
-    return trouble.cause in RULES and RULES[trouble.cause].is_pattern
+    return problem.cause in RULES and RULES[problem.cause].is_pattern
 
 
 def _candidates(spans: Sequence[FindingSpan]) -> Iterator[_Candidate]:
@@ -145,12 +145,12 @@ def _candidates(spans: Sequence[FindingSpan]) -> Iterator[_Candidate]:
         return span
 
     sorted_spans = sorted(map(corrected, spans), key=lambda span: (span.cause, span.node))
-    for _key, alike in groupby(sorted_spans, lambda span: (span.cause, span.node)):
-        for run in runs(alike):
+    for _key, group in groupby(sorted_spans, lambda span: (span.cause, span.node)):
+        for run in runs(group):
             yield _candidate(tuple(run))
 
 
-def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
+def _significant_causes(causes: list[_Candidate]) -> list[_Candidate]:
     """Filter out speculative and transient causes."""
     solid_causes = [cause for cause in causes if cause.is_essential or cause.held_s >= _FLICKER_S]
     if not solid_causes:
@@ -164,7 +164,7 @@ def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
     return list(filter(is_meaningful, solid_causes))
 
 
-def _unexplained(effects: Iterable[_Candidate], causes: list[_Candidate]) -> list[_Candidate]:
+def _unexplained_effects(effects: Iterable[_Candidate], causes: list[_Candidate]) -> list[_Candidate]:
     """Return the effects that are not explained by a cause or by a higher-priority effect."""
     without_planned_changes = [cause for cause in causes if cause.node or not cause.rule.is_planned]
     unexplained: list[_Candidate] = []

@@ -26,8 +26,8 @@ def with_clues(incident: Incident, tick: TickFindings) -> Incident:
     for span, finding in tick.findings:
         if span.key in open_keys:
             clues += (replace(clue, at_ns=clue.at_ns or span.since_ns) for clue in finding.clues)
-    clues += _kept_running(incident, tick.facts)
-    return _with_more(incident, clues)
+    clues += _kept_running(incident, tick.context)
+    return _add_clues(incident, clues)
 
 
 def with_writes(incident: Incident, tick: TickFindings) -> Incident:
@@ -38,11 +38,11 @@ def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     if incident.over_ns is not None:
         return incident
 
-    writes = tick.facts.writes.writes
+    writes = tick.context.writes.writes
     if writes is Writes.STOPPED:
         incident = replace(incident, saw_outage=True)
 
-    advances = tick.facts.state.writes.advances
+    advances = tick.context.state.writes.advances
     if advances and advances[-1].after_ns > incident.since_ns:
         incident = replace(incident, wrote=True)
     if writes is Writes.SLOW:
@@ -57,20 +57,20 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
 
     `votes` keeps the minimum number of available voters during the incident.
     """
-    facts = tick.facts
-    evidence = tick.facts.evidence
-    left = sum(not facts.members[node].is_lost for node in evidence.voters)
+    context = tick.context
+    evidence = tick.context.evidence
+    left = sum(not context.members[node].is_lost for node in evidence.voters)
     if incident.votes is None or left < incident.votes.left:
         incident = replace(incident, votes=Votes(left, len(evidence.voters), evidence.quorum))
 
     old_leader = tick.leader_before(incident.since_ns, within_ns=incident.since_ns)  # no age limit
-    new_leader = facts.leadership.leader
+    new_leader = context.leadership.leader
     if old_leader and new_leader and incident.nodes and not incident.is_planned:
         incident = replace(incident, new_leader=None if new_leader == old_leader else new_leader)
-    return _with_more(incident, _elections(incident, facts))
+    return _add_clues(incident, _elections(incident, context))
 
 
-def _with_more(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
+def _add_clues(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
     """Add clues to an incident, up to the size limits.
 
     A clue replaces a lower-valued clue of the same kind and member, but keeps the original timestamp.
@@ -96,15 +96,15 @@ def _with_more(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
     return replace(incident, clues=tuple(clues.values()))
 
 
-def _elections(incident: Incident, facts: RuleContext) -> Iterator[Clue]:
+def _elections(incident: Incident, context: RuleContext) -> Iterator[Clue]:
     since_ns = incident.since_ns
     known_leaders = {clue.node for clue in incident.clues if clue.kind == ELECTED_CLUE}
-    for span in facts.state.leaderships[-20:]:
+    for span in context.state.leaderships[-20:]:
         if span.leader in known_leaders or (span.elected_ns or 0) < since_ns:
             continue
 
         clue = Clue(kind=ELECTED_CLUE, node=span.leader, at_ns=span.elected_ns or span.since_ns)
-        observer = facts.evidence.valid_observers.get(span.leader)
+        observer = context.evidence.valid_observers.get(span.leader)
         if observer and observer.report.role and observer.report.has_role(Role.LEADER):
             term = "" if observer.report.term is None else f" in term {observer.report.term.value}"
             text = f"{span.leader} reports that it leads{term}."
@@ -112,10 +112,10 @@ def _elections(incident: Incident, facts: RuleContext) -> Iterator[Clue]:
         yield clue
 
 
-def _kept_running(incident: Incident, facts: RuleContext) -> Iterator[Clue]:
+def _kept_running(incident: Incident, context: RuleContext) -> Iterator[Clue]:
     """Yield a clue for each member whose uptime shows that it did not restart during its fault."""
     for fault in incident.faults:
-        observer = facts.evidence.valid_observers.get(fault.node)
+        observer = context.evidence.valid_observers.get(fault.node)
         start = None if observer is None else observer.report.started_ns
         if start is None or not fault.until_ns:
             continue

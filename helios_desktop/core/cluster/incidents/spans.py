@@ -32,7 +32,7 @@ class TickFindings:
     """Findings from one tick, converted into spans.
 
     Args:
-        facts: The context passed to the rules.
+        context: The context passed to the rules.
         findings: The results of `Rule.find`, in rule order.
 
     Attributes:
@@ -40,9 +40,9 @@ class TickFindings:
         findings: Each new span, paired with its finding.
     """
 
-    def __init__(self, facts: RuleContext, findings: Iterable[Finding]) -> None:
-        self.facts = facts
-        self.now_ns = facts.now_ns
+    def __init__(self, context: RuleContext, findings: Iterable[Finding]) -> None:
+        self.context = context
+        self.now_ns = context.now_ns
         self.spans: dict[tuple[object, ...], FindingSpan] = {}
         self.findings: list[tuple[FindingSpan, Finding]] = []
         for finding in findings:
@@ -50,7 +50,7 @@ class TickFindings:
                 self.spans.setdefault(span.key, span)
                 self.findings.append((span, finding))
 
-    def continued(self, span: FindingSpan) -> FindingSpan:
+    def advance_span(self, span: FindingSpan) -> FindingSpan:
         """Extend an existing span if its rule fired again on this tick, or close it otherwise.
 
         Missing data does not end a span: the span is returned unchanged if the current reports could not show its
@@ -59,18 +59,18 @@ class TickFindings:
         if not span.is_open:
             return span
         if (new_span := self.spans.get(span.key)) is not None:
-            return self._extended(span, new_span)
+            return self._extend(span, new_span)
         if span.is_past:
             return replace(span, is_open=False)
-        would_be_found = RULES[span.cause].is_visible(self.facts, span.node)
-        return self._ended(span) if would_be_found or self._is_replaced(span) else span
+        would_be_found = RULES[span.cause].is_visible(self.context, span.node)
+        return self._close(span) if would_be_found or self._is_replaced(span) else span
 
-    def _observed_ns(self, span: FindingSpan, most_ns: int) -> int:
-        """Return the time since the span's last finding, capped at `most_ns`."""
+    def _observed_ns(self, span: FindingSpan, max_ns: int) -> int:
+        """Return the time since the span's last finding, capped at `max_ns`."""
         gap_ns = max(0, self.now_ns - span.last_ns)
-        return min(gap_ns, most_ns)
+        return min(gap_ns, max_ns)
 
-    def _extended(self, span: FindingSpan, new_span: FindingSpan) -> FindingSpan:
+    def _extend(self, span: FindingSpan, new_span: FindingSpan) -> FindingSpan:
         if new_span.value is None:
             is_milder = bool(span.value)
         else:
@@ -88,20 +88,20 @@ class TickFindings:
             value=measurement.value,
         )
 
-    def _ended(self, span: FindingSpan) -> FindingSpan:
+    def _close(self, span: FindingSpan) -> FindingSpan:
         observed_ns = self._observed_ns(span, NS)
         span = replace(span, until_ns=span.until_ns + observed_ns, held_s=span.held_s + observed_ns / NS, is_open=False)
 
-        member = self.facts.members.get(span.node)
+        member = self.context.members.get(span.node)
         is_unreported = member is not None and member.reason is not None and member.reason.evidence is None
         was_just_found = self.now_ns - span.last_ns <= _UNSEEN_NS
         is_return_unseen = span.is_lost and is_unreported
         is_end_seen = was_just_found and not is_return_unseen
         return replace(span, is_end_seen=is_end_seen, ending=self._ending(span))
 
-    def remembered(self) -> tuple[FindingSpan, ...]:
+    def recent_spans(self) -> tuple[FindingSpan, ...]:
         """Return the new `ClusterState.recent_findings`: the latest spans per rule and member, up to 10 min old."""
-        recent = self.facts.state.recent_findings
+        recent = self.context.state.recent_findings
         latest = {(span.cause, span.node, span.is_past): span for span in recent}
         for span in self.spans.values():
             key = (span.cause, span.node, span.is_past)
@@ -123,10 +123,10 @@ class TickFindings:
             severity = finding.severity or _SEVERITIES.get(finding.level, Severity.NOTICE)
 
         can_be_lost = rule.scope is Scope.CAUSE and not rule.is_pattern and finding.level is not Health.HEALTHY
-        blames_nobody = rule.scope is Scope.EFFECT or not finding.nodes
-        nodes = (WHOLE_CLUSTER,) if blames_nobody else finding.nodes
+        is_cluster_wide = rule.scope is Scope.EFFECT or not finding.nodes
+        nodes = (WHOLE_CLUSTER,) if is_cluster_wide else finding.nodes
         for node in nodes:
-            member = self.facts.members.get(node) if can_be_lost else None
+            member = self.context.members.get(node) if can_be_lost else None
             is_lost = member is not None and member.is_lost
             is_begin_seen = (member is None or member.is_begin_seen) and self._is_begin_seen(finding, is_lost=is_lost)
             span = FindingSpan(
@@ -155,7 +155,7 @@ class TickFindings:
             at_ns: The reference time.
             within_ns: The maximum time between the end of that leadership and `at_ns`.
         """
-        for span in reversed(self.facts.state.leaderships[-20:]):
+        for span in reversed(self.context.state.leaderships[-20:]):
             was_elected = span.elected_ns is None or span.elected_ns < at_ns
             if span.since_ns < at_ns and was_elected:
                 is_recent = span.until_ns is None or span.until_ns >= at_ns - within_ns
@@ -170,7 +170,7 @@ class TickFindings:
 
     def _ending(self, span: FindingSpan) -> EndReason:
         rule = RULES[span.cause]
-        state = self.facts.state
+        state = self.context.state
         if rule.is_permanent:
             return EndReason.EXPIRED
         if span.node != WHOLE_CLUSTER and span.node not in state.members:
@@ -182,13 +182,13 @@ class TickFindings:
 
     def _is_begin_seen(self, finding: Finding, *, is_lost: bool) -> bool:
         """Return whether the finding's start was observed, as opposed to possibly predating monitoring."""
-        state = self.facts.state
+        state = self.context.state
         rule = RULES[finding.cause]
         since_ns = finding.since_ns
 
         first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=self.now_ns)
-        blind_until_ns = state.blind_spans[-1].until_ns if state.blind_spans else None
-        watched_ns = first_ns if blind_until_ns is None else max(first_ns, blind_until_ns)
+        no_data_until_ns = state.blind_spans[-1].until_ns if state.blind_spans else None
+        watched_ns = first_ns if no_data_until_ns is None else max(first_ns, no_data_until_ns)
         if since_ns is None:
             # Detecting a disturbance takes several reports, so it started before its first finding.
             return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + NOTICED_NS

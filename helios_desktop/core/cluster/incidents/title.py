@@ -24,20 +24,20 @@ def title_of(faults: Sequence[Fault]) -> Title:
         faults: At least one fault, oldest first, all with a cause in `RULES`.
     """
     ended_faults = [fault for fault in faults if fault.until_ns is not None]
-    lasting_faults = [fault for fault in faults if fault.until_ns is None]
-    lasting_troubles = {_trouble(fault) for fault in lasting_faults}
-    earlier_parts = parts_of([fault for fault in ended_faults if _trouble(fault) not in lasting_troubles])
+    ongoing_faults = [fault for fault in faults if fault.until_ns is None]
+    ongoing_keys = {_recurrence_key(fault) for fault in ongoing_faults}
+    earlier_parts = parts_of([fault for fault in ended_faults if _recurrence_key(fault) not in ongoing_keys])
 
     parts = parts_of(faults)
     return Title(
-        _joined([*earlier_parts, *parts_by_cause(lasting_faults)], is_present=True),
-        _joined(parts),
-        _joined(parts, is_timed=True),
+        _join_parts([*earlier_parts, *parts_by_cause(ongoing_faults)], is_present=True),
+        _join_parts(parts),
+        _join_parts(parts, is_timed=True),
         has_duration=len(parts) > 1 or (RULES[faults[0].cause].has_duration and not faults[0].is_length_unknown),
     )
 
 
-def _trouble(fault: Fault) -> tuple[str, str]:
+def _recurrence_key(fault: Fault) -> tuple[str, str]:
     """Return the key that groups recurrences of a fault. Disturbances move between members, so they omit the node."""
     return fault.cause, "" if RULES[fault.cause].disturbs else fault.node
 
@@ -52,17 +52,17 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
         The groups, oldest first. Each contains same-cause faults that started together or form a rolling restart. A
         fault that recurs joins the group of its first occurrence.
     """
-    first_occurrence = {_trouble(fault): fault for fault in reversed(faults)}
-    first_faults = (fault for fault in faults if first_occurrence[_trouble(fault)] is fault)
+    first_occurrence = {_recurrence_key(fault): fault for fault in reversed(faults)}
+    first_faults = (fault for fault in faults if first_occurrence[_recurrence_key(fault)] is fault)
     parts: list[Part] = []
-    for _key, alike in groupby(first_faults, lambda fault: (fault.cause, fault.is_probable)):
-        part = list(alike)
-        if _is_one_at_a_time(part):
+    for _key, group in groupby(first_faults, lambda fault: (fault.cause, fault.is_probable)):
+        part = list(group)
+        if _is_rolling_restart(part):
             parts.append(part)
         else:
             parts += _by_time(part)
 
-    return [[fault for fault in faults if first_occurrence[_trouble(fault)] in part] for part in parts]
+    return [[fault for fault in faults if first_occurrence[_recurrence_key(fault)] in part] for part in parts]
 
 
 def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
@@ -79,8 +79,8 @@ def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
         else:
             last_period.append(fault)
 
-    by_troubles = groupby(periods, lambda period: set(map(_trouble, period)))
-    return [list(chain(*repeats)) for _troubles, repeats in by_troubles]
+    by_keys = groupby(periods, lambda period: set(map(_recurrence_key, period)))
+    return [list(chain(*repeats)) for _keys, repeats in by_keys]
 
 
 def parts_by_cause(faults: Sequence[Fault]) -> list[Part]:
@@ -99,13 +99,13 @@ def _by_time(faults: Part) -> Iterator[Part]:
         faults = faults[len(together) :]
 
 
-def _is_one_at_a_time(part: Part) -> bool:
+def _is_rolling_restart(part: Part) -> bool:
     """Return whether the faults form a rolling restart, with each member recovering before the next went down."""
     is_apart = all(first.until_ns and first.until_ns <= second.since_ns for first, second in pairwise(part))
     return len(nodes_of(part)) > 1 and is_apart and all(fault.ending is EndReason.RESTARTED for fault in part)
 
 
-def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
+def _join_parts(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
     """Join the phrases for the most important parts. The flags are passed to `phrase`."""
 
     def is_present_part(part: Part) -> bool:
@@ -154,8 +154,8 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
     """
     rule = RULES[part[0].cause]
     nodes = nodes_of(part)
-    is_in_turn = _is_one_at_a_time(part)
-    duration = duration_of(part) if is_timed and not is_in_turn else ""
+    is_rolling = _is_rolling_restart(part)
+    duration = duration_of(part) if is_timed and not is_rolling else ""
 
     if rule.is_planned and not nodes:  # each fault is a separate change
         changes = [fault.detail for fault in part]
@@ -178,7 +178,7 @@ def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False, is_l
 
     if all(fault.ending is EndReason.REMOVED for fault in part) and rule.has_end:
         return f"{text}, until {'it was' if len(nodes) == 1 else 'they were'} removed"
-    return f"{text}, one at a time" if is_in_turn else text
+    return f"{text}, one at a time" if is_rolling else text
 
 
 def duration_of(part: Part) -> str:

@@ -30,7 +30,7 @@ from helios_desktop.core.model.observation import (
     Phase,
 )
 from helios_desktop.core.sources.reader import ParseResult
-from helios_protocol.message_types import PUSHED, topic_of
+from helios_protocol.message_types import CHANGE_BODIES, topic_of
 from helios_protocol.messages import Malformed, Unknown
 from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
@@ -48,18 +48,18 @@ _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
 """Time without messages after which an unsubscribe counts as confirmed."""
 
 
-def apply_reading(before: ObserverState, reading: ParseResult[Any], observation: Observation) -> ObserverState:
+def apply_parse_result(before: ObserverState, parsed: ParseResult[Any], observation: Observation) -> ObserverState:
     """Apply a parse result to an observer, updating its report, message counts and freshness.
 
     Args:
         before: The observer before the observation.
-        reading: The parse result from the source's reader.
+        parsed: The parse result from the source's reader.
         observation: The observation that was parsed.
     """
     now_ns = observation.received_ns
-    status = reading.report.status
-    capabilities = reading.capabilities or before.capabilities
-    frame = reading.frame
+    status = parsed.report.status
+    capabilities = parsed.capabilities or before.capabilities
+    frame = parsed.frame
     connection = before.connection
     traffic = before.traffic
     freshness = before.freshness
@@ -68,20 +68,20 @@ def apply_reading(before: ObserverState, reading: ParseResult[Any], observation:
     if observation.epoch != connection.epoch:
         connection = replace(connection, epoch=observation.epoch)
     if observation.kind in {Kind.FRAME, Kind.REST}:
-        traffic = _count(traffic, reading, observation, is_status=is_status, has_topics=capabilities.has_topics)
-    if reading.is_resumed:
+        traffic = _count(traffic, parsed, observation, is_status=is_status, has_topics=capabilities.has_topics)
+    if parsed.is_resumed:
         connection = replace(connection, is_catching_up=True)
-    if reading.rtt_ns is not None:
-        traffic = replace(traffic, rtt_ns=reading.rtt_ns, clock_offset_ns=reading.clock_offset_ns)
+    if parsed.rtt_ns is not None:
+        traffic = replace(traffic, rtt_ns=parsed.rtt_ns, clock_offset_ns=parsed.clock_offset_ns)
         if connection.is_catching_up:  # the pong arrives after all resent messages
             connection = replace(connection, is_catching_up=False)
-    if reading.topics is not None:
-        traffic = _subscribe(traffic, reading.topics, now_ns)
+    if parsed.topics is not None:
+        traffic = _subscribe(traffic, parsed.topics, now_ns)
 
     after = replace(
         before,
-        memory=reading.memory,
-        report=reading.report,
+        memory=parsed.memory,
+        report=parsed.report,
         capabilities=capabilities,
         # Frames without a type are not valid messages, so they do not change this flag.
         is_simulated=frame.simulated if frame is not None and frame.type else before.is_simulated,
@@ -94,37 +94,37 @@ def apply_reading(before: ObserverState, reading: ParseResult[Any], observation:
         freshness = Freshness(now_ns, steady_ns=now_ns if is_late else freshness.steady_ns, is_stale=False)
         after = replace(after, freshness=freshness, raft_disabled=None)
 
-    if reading.is_raft_disabled and after.raft_disabled is None:
+    if parsed.is_raft_disabled and after.raft_disabled is None:
         after = replace(after, raft_disabled=Sourced(observation.text, observation))
-    if reading.is_partly_parsed:
+    if parsed.is_partly_parsed:
         unread_fields = ", ".join(frame.unread) if frame else ""
         after = replace(after, skipped=sanitize_line(unread_fields) or "a part")
-    if reason := _why_not_understood(reading):
+    if reason := _why_not_understood(parsed):
         quote = replace(observation, text=observation.text[:_MAX_QUOTE_LENGTH])
         after = replace(after, not_understood=Sourced(reason, quote))
     return after
 
 
-def _why_not_understood(reading: ParseResult[Any]) -> str:
-    frame = reading.frame
+def _why_not_understood(parsed: ParseResult[Any]) -> str:
+    frame = parsed.frame
     if frame is not None and isinstance(frame.body, Malformed):
         return sanitize_line(frame.body.reason)
     if frame is not None and isinstance(frame.body, Unknown):
         return sanitize_line(f"its type “{frame.type}” is unknown")
-    return "it does not have the expected form" if reading.is_malformed else ""
+    return "it does not have the expected form" if parsed.is_malformed else ""
 
 
 def _count(
-    traffic: Traffic, reading: ParseResult[Any], observation: Observation, *, is_status: bool, has_topics: bool
+    traffic: Traffic, parsed: ParseResult[Any], observation: Observation, *, is_status: bool, has_topics: bool
 ) -> Traffic:
     counters = traffic.counters
-    frame = reading.frame
+    frame = parsed.frame
     now_ns = observation.received_ns
     body_type = None if frame is None else type(frame.body)
 
     by_type = counters.by_type
     if frame is not None:
-        name = "malformed" if reading.is_malformed else frame.type
+        name = "malformed" if parsed.is_malformed else frame.type
         if name not in by_type and len(by_type) >= MAX_MESSAGE_TYPES:
             name = OTHER_TYPES  # a malicious server could send unlimited distinct types
         by_type = {**by_type, name: by_type.get(name, 0) + 1}
@@ -132,12 +132,12 @@ def _count(
         counters,
         by_type=by_type,
         unknown=counters.unknown + (body_type is Unknown),
-        partly_parsed=counters.partly_parsed + reading.is_partly_parsed,
-        out_of_order=counters.out_of_order + reading.is_out_of_order,
-        missed_statuses=counters.missed_statuses + reading.missed_statuses,
+        partly_parsed=counters.partly_parsed + parsed.is_partly_parsed,
+        out_of_order=counters.out_of_order + parsed.is_out_of_order,
+        missed_statuses=counters.missed_statuses + parsed.missed_statuses,
         rest_responses=counters.rest_responses + (observation.kind is Kind.REST),
-        rest_failures=counters.rest_failures + reading.is_error,
-        pushed=counters.pushed + (body_type in PUSHED),
+        rest_failures=counters.rest_failures + parsed.is_error,
+        pushed=counters.pushed + (body_type in CHANGE_BODIES),
     )
     if frame is None and has_topics:
         return replace(traffic, counters=counters)  # REST fallbacks do not count as messages
@@ -160,8 +160,8 @@ def _count(
         traffic,
         last_ns=now_ns,
         messages=traffic.messages + 1,
-        malformed=traffic.malformed + reading.is_malformed,
-        lost=traffic.lost + (reading.lost is not None),
+        malformed=traffic.malformed + parsed.is_malformed,
+        lost=traffic.lost + (parsed.lost is not None),
         topics=topics,
         counters=counters,
     )
@@ -356,7 +356,7 @@ def gaps_after(
     state: ClusterState,
     before: ObserverState,
     after: ObserverState,
-    reading: ParseResult[Any],
+    parsed: ParseResult[Any],
     observation: Observation,
 ) -> tuple[Gaps, list[Gap]]:
     """Open and close gaps in response to a connection change or lost messages.
@@ -365,7 +365,7 @@ def gaps_after(
         state: The state with the existing gaps.
         before: The observer before the observation.
         after: The observer after the observation.
-        reading: The parse result, which indicates lost messages or a resumed stream.
+        parsed: The parse result, which indicates lost messages or a resumed stream.
         observation: The current observation, used for its timestamp.
 
     Returns:
@@ -377,17 +377,17 @@ def gaps_after(
     now_ns = observation.received_ns
     gaps = state.gaps
     ended = None
-    awaits_resume = after.connection.phase is Phase.LIVE and reading.may_resume
+    awaits_resume = after.connection.phase is Phase.LIVE and parsed.may_resume
     if before.connection.phase is not after.connection.phase and not awaits_resume:
         gaps, ended = _gaps_after_phase_change(state, before, after, observation)
-    elif reading.is_resumed is not None:
+    elif parsed.is_resumed is not None:
         # If the server resumed the stream, no messages were lost.
-        gaps, ended = end_gap(gaps, now_ns, after.name, "disconnected", lost=0 if reading.is_resumed else None)
+        gaps, ended = end_gap(gaps, now_ns, after.name, "disconnected", lost=0 if parsed.is_resumed else None)
 
     ended_gaps = [] if ended is None else [ended]
-    if reading.lost is None:
+    if parsed.lost is None:
         return gaps, ended_gaps
-    loss = Gap(after.name, "lost", before.traffic.last_ns or now_ns, now_ns, lost=reading.lost or None)
+    loss = Gap(after.name, "lost", before.traffic.last_ns or now_ns, now_ns, lost=parsed.lost or None)
     return add_gap(gaps, loss), [loss, *ended_gaps]
 
 

@@ -10,13 +10,13 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.interval_means import next_mean
 from helios_desktop.core.cluster.ingest.sender_clock import next_clock
-from helios_desktop.core.cluster.ingest.staleness import present_latency, stats_by_rpc
+from helios_desktop.core.cluster.ingest.staleness import current_latency, stats_by_rpc
 from helios_desktop.core.cluster.state import CounterSample, IntervalMean, ObserverState
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_protocol.messages import DecodedFrame
 from helios_protocol.timestamps import EpochNs
 
-_TOGETHER_NS: Final = STATUS_PERIOD_NS // 10
+_BURST_NS: Final = STATUS_PERIOD_NS // 10
 """Interval below which statuses are assumed to be a delayed burst, which does not reflect the current rate."""
 
 
@@ -65,14 +65,14 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
     if previous.observation.epoch != after.connection.epoch or sample.value < last.value:
         return replace(after, commit_sample=sample)
 
-    is_steady = now_ns - previous.at_ns >= _TOGETHER_NS
+    is_steady = now_ns - previous.at_ns >= _BURST_NS
     if is_steady and not is_rate_interval(after, sample.sent_ns - last.sent_ns):
         return after
     return replace(after, commit_sample=replace(sample, is_starting=has_no_leader and last.is_starting))
 
 
 def _sample_latency(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
-    last = None if before.connection.is_catching_up else present_latency(before, now_ns)
+    last = None if before.connection.is_catching_up else current_latency(before, now_ns)
     old = stats_by_rpc(last)
     new = stats_by_rpc(after.report.latency)
     means = {

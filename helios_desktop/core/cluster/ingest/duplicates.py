@@ -13,7 +13,7 @@ from helios_desktop.core.model.event import Event, Fact
 from helios_desktop.core.model.event_cache import event_bytes
 from helios_desktop.core.model.member_report import role_of
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
-from helios_protocol.message_types import PUSHED
+from helios_protocol.message_types import CHANGE_BODIES
 from helios_protocol.messages import Body, CustomMetrics, PeerChange, Snapshot, StateChange
 
 SAME_CHANGE_WITHIN_NS: Final = 3 * STATUS_PERIOD_NS
@@ -139,7 +139,7 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
     """
     pending_events: dict[PendingKey, PendingEvent] | None = None  # copy on write
     for event in events:
-        key = _key(event) if event.body.__class__ in PUSHED else None
+        key = _key(event) if event.body.__class__ in CHANGE_BODIES else None
         if key is None:
             continue
         is_derived = event.is_derived

@@ -178,7 +178,7 @@ def _state_change(
     if any(role.value is new_role and role.at_ns >= old.role.at_ns for role in other_roles):
         return
 
-    body = StateChange(role_text(old_role).capitalize(), role_text(new_role).capitalize(), new.present_term or 0)
+    body = StateChange(role_text(old_role).capitalize(), role_text(new_role).capitalize(), new.latest_term or 0)
     event = inferred("state_change", node, body, observation, last_report)
     if old.status is not None and old.status.observation == last_report:
         # That status may have been old when it arrived.

@@ -14,9 +14,9 @@ from helios_desktop.core.model.formatting import latency_text
 from helios_protocol.messages import Stats
 from helios_protocol.timestamps import EpochNs
 
-_PROOFS: Final = 3
+_REQUIRED_FITS: Final = 3
 """Number of consecutive consistent message pairs required to treat the statistics as cumulative."""
-_REFUTED: Final = -720
+_MISMATCH_PENALTY: Final = -720
 """Penalty value assigned to `IntervalMean.fits` after an inconsistent message pair.
 
 A sliding window often looks cumulative for a while, but not for an hour.
@@ -46,19 +46,21 @@ def next_mean(previous: IntervalMean, old: Stats | None, new: Stats, now_ns: Epo
     # In cumulative statistics, the range never narrows and the average only changes with the count.
     calls = new.count - old.count
     if new.min_value_ms > old.min_value_ms or new.max_value_ms < old.max_value_ms:
-        return IntervalMean(_REFUTED, digits)
+        return IntervalMean(_MISMATCH_PENALTY, digits)
     if not calls:
         is_unchanged = new.avg_value_ms == old.avg_value_ms
-        return replace(previous, mean_ms=None, earlier=None) if is_unchanged else IntervalMean(_REFUTED, digits)
+        return (
+            replace(previous, mean_ms=None, earlier=None) if is_unchanged else IntervalMean(_MISMATCH_PENALTY, digits)
+        )
 
     # The mean of the new calls must be within the range, apart from the rounding error of both averages.
     mean_ms = (new.count * new.avg_value_ms - old.count * old.avg_value_ms) / calls
     rounding_ms = 0.5 * 10.0**-digits * (new.count + old.count) / calls
     if not new.min_value_ms - rounding_ms <= mean_ms <= new.max_value_ms + rounding_ms:
-        return IntervalMean(_REFUTED, digits)
+        return IntervalMean(_MISMATCH_PENALTY, digits)
 
-    result = IntervalMean(min(previous.fits + 1, _PROOFS), digits, called_ns=now_ns)
-    if result.fits < _PROOFS or rounding_ms > _MAX_ERROR * max(mean_ms, new.avg_value_ms):
+    result = IntervalMean(min(previous.fits + 1, _REQUIRED_FITS), digits, called_ns=now_ns)
+    if result.fits < _REQUIRED_FITS or rounding_ms > _MAX_ERROR * max(mean_ms, new.avg_value_ms):
         return result
     mean_ms = min(max(mean_ms, new.min_value_ms), new.max_value_ms)
     return replace(result, mean_ms=mean_ms, earlier=(old.count, old.avg_value_ms))

@@ -13,8 +13,8 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.inferred_events import inferred
-from helios_desktop.core.cluster.ingest.staleness import present_latency, stats_by_rpc
-from helios_desktop.core.cluster.state import IntervalMean, LatencyLevel, ObserverState
+from helios_desktop.core.cluster.ingest.staleness import current_latency, stats_by_rpc
+from helios_desktop.core.cluster.state import IntervalMean, LatencyBaseline, ObserverState
 from helios_desktop.core.model.event import Event, LatencyRise
 from helios_desktop.core.model.member_report import Contact, MemberReport, Role
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
@@ -22,7 +22,7 @@ from helios_protocol.messages import Latency
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
-_TIMES_USUAL: Final = 10
+_BASELINE_FACTOR: Final = 10
 _MIN_MS: Final = 50.0
 _MIN_VALUES: Final = 3
 _HELD_NS: Final = 15 * NS
@@ -44,7 +44,7 @@ class _Measurement(NamedTuple):
     has_totals: bool = False
 
 
-def track_rises(observer: ObserverState, observation: Observation) -> tuple[ObserverState, list[Event]]:
+def track_spikes(observer: ObserverState, observation: Observation) -> tuple[ObserverState, list[Event]]:
     """Compare a new latency message with the baseline to detect spikes.
 
     Args:
@@ -67,10 +67,12 @@ def track_rises(observer: ObserverState, observation: Observation) -> tuple[Obse
         if not 0 <= measurement.value_ms < _MAX_MS or len({*levels, key}) > _MAX_LEVELS:
             continue
 
-        level, news = _next_level(levels.get(key, LatencyLevel()), measurement, observation.received_ns, node)
+        level, changed_spike = _next_level(
+            levels.get(key, LatencyBaseline()), measurement, observation.received_ns, node
+        )
         levels[key] = replace(level, last_ns=observation.received_ns, has_totals=measurement.has_totals)
-        if news is not None:
-            events.append(_event(news, observer, observation))
+        if changed_spike is not None:
+            events.append(_event(changed_spike, observer, observation))
     return replace(observer, latency_levels=levels), events
 
 
@@ -99,7 +101,7 @@ def _has_new_responses(contact: Contact) -> bool:
 
 def _averages(observer: ObserverState) -> Iterator[_Measurement]:
     for rpc, stats in stats_by_rpc(observer.report.latency).items():
-        level = observer.latency_levels.get(rpc, LatencyLevel())
+        level = observer.latency_levels.get(rpc, LatencyBaseline())
         mean = observer.interval_means.get(rpc, IntervalMean())
         # A cumulative average stays high long after a spike, so it cannot replace a missing interval mean.
         has_totals = mean.mean_ms is not None or (level.has_totals and mean.fits >= 0)
@@ -108,7 +110,7 @@ def _averages(observer: ObserverState) -> Iterator[_Measurement]:
             yield _Measurement(value_ms, rpc, has_totals=has_totals)
 
 
-def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
+def end_unreported_spikes(observer: ObserverState, tick: Observation) -> tuple[ObserverState, list[Event]]:
     """End an observer's latency spikes whose data has become stale.
 
     Returns:
@@ -120,7 +122,7 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
         if level.rise is None:
             continue
         is_subscribed = observer.traffic.topics[Topic.LATENCY].requested
-        latency = present_latency(observer, tick.received_ns) if is_subscribed else None
+        latency = current_latency(observer, tick.received_ns) if is_subscribed else None
         if latency is None or latency.at_ns - level.last_ns > _ABSENT_NS:
             levels[key] = replace(level, rise=None)
             events.append(_event(replace(level.rise, until_ns=level.last_ns), observer, tick))
@@ -131,8 +133,8 @@ def end_unreported_rises(observer: ObserverState, tick: Observation) -> tuple[Ob
 
 
 def _next_level(
-    level: LatencyLevel, measurement: _Measurement, now_ns: int, node: str
-) -> tuple[LatencyLevel, LatencyRise | None]:
+    level: LatencyBaseline, measurement: _Measurement, now_ns: int, node: str
+) -> tuple[LatencyBaseline, LatencyRise | None]:
     """Apply a sample, and return the updated baseline and the spike if it started, reached a new peak or ended."""
     value_ms = measurement.value_ms
     rise = level.rise
@@ -160,13 +162,13 @@ def _next_level(
     return replace(level, rise=rise), rise
 
 
-def _intervals_until(level: LatencyLevel, now_ns: int) -> tuple[int, ...]:
+def _intervals_until(level: LatencyBaseline, now_ns: int) -> tuple[int, ...]:
     """Return the interval before each baseline sample and after the last, defaulting to one status period."""
     passed_ns = max(1, now_ns - level.last_ns) if level.last_ns else STATUS_PERIOD_NS
     return *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
 
 
-def _median_over_time(level: LatencyLevel, intervals_ns: tuple[int, ...]) -> float:
+def _median_over_time(level: LatencyBaseline, intervals_ns: tuple[int, ...]) -> float:
     """Return the time-weighted median of the baseline samples. `intervals_ns` comes from `_intervals_until`."""
     # An interval mean covers the time before its message, whereas a reported average applies until the next message.
     durations_ns = intervals_ns[:-1] if level.has_totals else intervals_ns[1:]
@@ -176,7 +178,7 @@ def _median_over_time(level: LatencyLevel, intervals_ns: tuple[int, ...]) -> flo
 
 
 def _threshold_ms(usual_ms: float) -> float:
-    return max(_MIN_MS, _TIMES_USUAL * usual_ms)
+    return max(_MIN_MS, _BASELINE_FACTOR * usual_ms)
 
 
 def _event(rise: LatencyRise, observer: ObserverState, observation: Observation) -> Event:

@@ -22,7 +22,7 @@ MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
 T = TypeVar("T")
 
 
-def limit_reading(before: MemberReport, reading: ParseResult[Any]) -> ParseResult[Any]:
+def sanitize_result(before: MemberReport, parsed: ParseResult[Any]) -> ParseResult[Any]:
     """Sanitize the names in a parse result, and truncate its custom metrics to `MAX_METRICS_BYTES`.
 
     `safe_name` is applied to member IDs and addresses, the cluster ID, the version, and alarm and RPC types, to remove
@@ -30,32 +30,32 @@ def limit_reading(before: MemberReport, reading: ParseResult[Any]) -> ParseResul
 
     Args:
         before: The observer's previous report.
-        reading: The new parse result. If it has too many members or alarms, it is marked as malformed and its report is
+        parsed: The new parse result. If it has too many members or alarms, it is marked as malformed and its report is
             replaced with `before`.
     """
-    frame = reading.frame
+    frame = parsed.frame
     if frame is not None and type(frame.body) is PeerChange:
         change = frame.body
         if not _are_safe([change.peer_id, change.peer_address or ""]):
-            reading = replace(reading, frame=replace(frame, body=_safe_change(change)))
+            parsed = replace(parsed, frame=replace(frame, body=_safe_change(change)))
 
-    report = reading.report
+    report = parsed.report
     if report is before:
-        return reading
+        return parsed
     if _has_too_many(report):
-        return replace(reading, report=before, is_malformed=True)
+        return replace(parsed, report=before, is_malformed=True)
 
     metrics = report.metrics
     if metrics is not None and metrics is not before.metrics and metrics_bytes(metrics.value) > MAX_METRICS_BYTES:
-        report = replace(report, metrics=replace(metrics, value=_fitting(metrics.value)))
-        reading = replace(reading, report=report, is_partly_parsed=True)
+        report = replace(report, metrics=replace(metrics, value=_truncate_metrics(metrics.value)))
+        parsed = replace(parsed, report=report, is_partly_parsed=True)
 
     if _are_safe(_new_names(before, report)):
-        return reading
-    return replace(reading, report=_with_safe_names(before, report))
+        return parsed
+    return replace(parsed, report=_with_safe_names(before, report))
 
 
-def _fitting(table: CustomMetrics) -> CustomMetrics:
+def _truncate_metrics(table: CustomMetrics) -> CustomMetrics:
     """Drop the largest metrics until the table fits within `MAX_METRICS_BYTES`."""
     sizes = {name: metric_bytes(name, metric) for name, metric in table.metrics.items()}
     metrics = dict(table.metrics)

@@ -37,7 +37,7 @@ def last_off_ns(state: ClusterState, topic: Topic | None) -> float:
     return spans[-1].until_ns or math.inf
 
 
-def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency] | None:
+def current_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency] | None:
     """Return the server's last reported latency, or None if it is missing or stale at `now_ns`.
 
     Latency also becomes stale when the node turns into a follower, because followers send no RPCs.
@@ -46,7 +46,7 @@ def present_latency(observer: ObserverState, now_ns: EpochNs) -> Sourced[Latency
     role = observer.report.role
     if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
         return None
-    return latency if latency.at_ns >= _unbroken_since_ns(observer, latency, now_ns) else None
+    return latency if latency.at_ns >= _uninterrupted_since_ns(observer, latency, now_ns) else None
 
 
 def stats_by_rpc(latency: Sourced[Latency] | None) -> Mapping[str, Stats]:
@@ -61,10 +61,10 @@ def metrics_valid_since_ns(state: ClusterState, observer: ObserverState) -> floa
     table = observer.report.metrics
     if table is None or (not observer.capabilities.pushes_changes and state.now_ns - table.at_ns >= _TABLE_VALID_NS):
         return math.inf
-    return max(_unbroken_since_ns(observer, table, state.now_ns), last_off_ns(state, Topic.CUSTOM_METRICS))
+    return max(_uninterrupted_since_ns(observer, table, state.now_ns), last_off_ns(state, Topic.CUSTOM_METRICS))
 
 
-def present_metric(state: ClusterState, observer: ObserverState, name: str) -> SentMetric | None:
+def current_metric(state: ClusterState, observer: ObserverState, name: str) -> SentMetric | None:
     """Return a server's latest value for the named custom metric, or None if it is missing or stale."""
     table = observer.report.metrics
     if table is None or name not in table.value.metrics:
@@ -73,7 +73,7 @@ def present_metric(state: ClusterState, observer: ObserverState, name: str) -> S
     return SentMetric(table.value.metrics[name], at_ns) if at_ns >= metrics_valid_since_ns(state, observer) else None
 
 
-def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str, Metric]:
+def current_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str, Metric]:
     """Return a server's current custom metrics by name."""
     table = observer.report.metrics
     since_ns = metrics_valid_since_ns(state, observer)
@@ -87,7 +87,7 @@ def present_metrics(state: ClusterState, observer: ObserverState) -> Mapping[str
     return {name: metric for name, metric in metrics.items() if name not in ended_names}
 
 
-def _unbroken_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
+def _uninterrupted_since_ns(observer: ObserverState, last: Sourced[Any], now_ns: int) -> float:
     """Return the start of uninterrupted reporting by the current process, or infinity if it is not reporting."""
     connection = observer.connection
     report = observer.report

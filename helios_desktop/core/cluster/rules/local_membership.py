@@ -16,20 +16,20 @@ VARIANTS: Final = {
 }
 
 
-def local_clues(facts: RuleContext, cause: str, text: str) -> tuple[Clue, ...]:
+def local_clues(context: RuleContext, cause: str, text: str) -> tuple[Clue, ...]:
     """Return a clue for `Finding.clues` noting that membership changes are not replicated.
 
     The clue selects this module's `VARIANTS`. The result is empty if the server replicates membership changes.
 
     Args:
-        facts: The rule context.
+        context: The rule context.
         cause: The name of the rule, such as "flapping".
         text: The message shown as evidence, usually the finding's own text. May be empty.
     """
-    return () if facts.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
+    return () if context.evidence.capabilities.spreads_membership else (Clue(kind=f"{cause}:local", text=text),)
 
 
-def unknown_members(facts: RuleContext, node: str) -> list[str]:
+def unknown_members(context: RuleContext, node: str) -> list[str]:
     """Return the sorted IDs that are missing from the member list of `node`.
 
     An ID is expected if another member lists it or it was recently added, unless it was removed since. The result is
@@ -37,12 +37,12 @@ def unknown_members(facts: RuleContext, node: str) -> list[str]:
     """
     lists = {
         other: {member.id for member in observer.report.members.value}
-        for other, observer in facts.evidence.valid_observers.items()
+        for other, observer in context.evidence.valid_observers.items()
         if observer.report.members is not None
     }
-    if facts.evidence.capabilities.spreads_membership or node not in lists:
+    if context.evidence.capabilities.spreads_membership or node not in lists:
         return []
 
-    last_changes = {change.node: change.kind for change in facts.state.changes if change.kind in ("added", "removed")}
+    last_changes = {change.node: change.kind for change in context.state.changes if change.kind in ("added", "removed")}
     expected_nodes = set(last_changes).union(*lists.values())
     return sorted_names(other for other in expected_nodes - lists[node] if last_changes.get(other) != "removed")

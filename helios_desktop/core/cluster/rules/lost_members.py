@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.symptoms import statuses_of, unchanged_statuses
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.rule import is_back
+from helios_desktop.core.cluster.rules.rule import has_recovered
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
@@ -15,61 +15,61 @@ from helios_desktop.core.model.incident import LOST_CLUE, STABLE_NS, Clue, Findi
 from helios_desktop.core.model.observation import RECEIVING, Cause
 from helios_protocol.timestamps import NS
 
-JUST_NOW_NS: Final = 3 * NS
+RECENT_RESTART_NS: Final = 3 * NS
 """Time for which a restart is reported as a finding. Chosen to cover a few polling intervals."""
 SETTLED_NS: Final = 7 * NS
 """Time after which a report is considered missing rather than late. Chosen to cover several polling intervals."""
 
 
-def changes(facts: RuleContext, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
+def changes(context: RuleContext, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
     """Return the recent membership changes or restarts of one kind, oldest first.
 
     Args:
-        facts: The rule context.
+        context: The rule context.
         kind: "added", "removed", "restarted" or "dropped".
         within_ns: The maximum time since the change was seen.
         node: The member, or "" for all members.
     """
-    since_ns = facts.now_ns - within_ns
+    since_ns = context.now_ns - within_ns
     return [
         change
-        for change in facts.state.changes
+        for change in context.state.changes
         if change.kind == kind and change.at_ns > since_ns and node in ("", change.node)
     ]
 
 
-def is_awaited(facts: RuleContext, node: str) -> bool:
+def is_unstarted(context: RuleContext, node: str) -> bool:
     """Return whether a member has yet to start for the first time.
 
     This is true if the cluster lists it as unstarted, or if it has not responded since it was added. `node` is a key of
     `ClusterState.members`.
     """
-    if node not in facts.members:
+    if node not in context.members:
         return False
 
-    additions_ns = [change.at_ns for change in facts.state.changes if change.kind == "added" and change.node == node]
-    is_unreachable = facts.members[node].reachability is Reachability.UNREACHABLE
-    is_absent = is_unreachable and node not in facts.evidence.valid_observers
+    additions_ns = [change.at_ns for change in context.state.changes if change.kind == "added" and change.node == node]
+    is_unreachable = context.members[node].reachability is Reachability.UNREACHABLE
+    is_absent = is_unreachable and node not in context.evidence.valid_observers
     if not (additions_ns and is_absent):
-        return not facts.state.members[node].is_started
+        return not context.state.members[node].is_started
 
-    spans = (span for span in facts.state.role_spans.get(node, ()) if span.since_ns >= additions_ns[-1])
+    spans = (span for span in context.state.role_spans.get(node, ()) if span.since_ns >= additions_ns[-1])
     return all(span.reachability is not Reachability.REACHABLE for span in spans)
 
 
-def lost_members(facts: RuleContext, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
-    """Yield the members with this reachability, except members that have never run (`is_awaited`).
+def lost_members(context: RuleContext, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
+    """Yield the members with this reachability, except members that have never run (`is_unstarted`).
 
     Nothing is yielded while two nodes claim the same ID.
     """
-    if facts.evidence.duplicates:
+    if context.evidence.duplicates:
         return  # any report may refer to the wrong member
-    for node, member in facts.members.items():
-        if member.reachability is reachability and not is_awaited(facts, node):
+    for node, member in context.members.items():
+        if member.reachability is reachability and not is_unstarted(context, node):
             yield member
 
 
-def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Clue | None = None) -> Finding:
+def loss_finding(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Clue | None = None) -> Finding:
     """Create a finding for a lost member.
 
     Args:
@@ -98,31 +98,31 @@ def is_closed(observer: ObserverState) -> bool:
     return has_closed or observer.is_refused
 
 
-def in_hindsight(facts: RuleContext, cause: str) -> Iterator[Finding]:
+def retrospective_findings(context: RuleContext, cause: str) -> Iterator[Finding]:
     """Yield a one-off retrospective finding for each lost member that recovered without restarting.
 
     This cannot be determined earlier, because a gateway reports the same error for stopped and unresponsive nodes.
 
     Args:
-        facts: The rule context.
+        context: The rule context.
         cause: "frozen" or "partitioned". Only losses that turned out to have this cause are yielded.
     """
-    spans = facts.state.recent_findings
+    spans = context.state.recent_findings
     for absence in spans:
-        if not absence.is_lost or facts.now_ns - absence.last_ns >= STABLE_NS:
+        if not absence.is_lost or context.now_ns - absence.last_ns >= STABLE_NS:
             continue
         node = absence.node
-        observer = facts.evidence.valid_observers.get(node)
-        if observer is None or observer.report.started_ns is None or not is_back(facts, node):
+        observer = context.evidence.valid_observers.get(node)
+        if observer is None or observer.report.started_ns is None or not has_recovered(context, node):
             continue
 
         start = observer.report.started_ns
-        opened_ns = observer.connection.opened_ns or facts.now_ns
+        opened_ns = observer.connection.opened_ns or context.now_ns
         # Allow for uptimes that are rounded to whole seconds.
         has_run = start.at_ns >= max(opened_ns, absence.last_ns - NS) and start.value < absence.since_ns - NS
         own_spans = (span for span in spans if span.node == node)
         others = [span for span in own_spans if span is not absence and span.last_ns > absence.since_ns]
-        if has_run and cause == _proved_cause(absence, observer, others):
+        if has_run and cause == _retrospective_cause(absence, observer, others):
             yield Finding(
                 nodes=(node,),
                 text=f"{node} is back, and its process was not restarted.",
@@ -133,7 +133,7 @@ def in_hindsight(facts: RuleContext, cause: str) -> Iterator[Finding]:
             )
 
 
-def _proved_cause(absence: FindingSpan, observer: ObserverState, others: Sequence[FindingSpan]) -> str:
+def _retrospective_cause(absence: FindingSpan, observer: ObserverState, others: Sequence[FindingSpan]) -> str:
     """Return why a member was lost while its process kept running, or "" if unknown or already covered by `others`."""
     if any(span.is_past for span in others):
         return ""
@@ -147,15 +147,15 @@ def _proved_cause(absence: FindingSpan, observer: ObserverState, others: Sequenc
     return "frozen" if was_silent and is_undecided else ""
 
 
-def unchanged_index_clues(facts: RuleContext, kind: str) -> tuple[Clue, ...]:
+def unchanged_index_clues(context: RuleContext, kind: str) -> tuple[Clue, ...]:
     """Return a clue of the given `kind` with the latest status of a member whose commit index is stalled, if any."""
-    for node, observer in facts.evidence.valid_observers.items():
+    for node, observer in context.evidence.valid_observers.items():
         latest = observer.report.status
-        unchanged = unchanged_statuses(statuses_of(facts.evidence, node), "commit_index")
+        unchanged = unchanged_statuses(statuses_of(context.evidence, node), "commit_index")
         if latest is not None and len(unchanged) > 1 and latest.value.commit_index is not None:
-            role = facts.state.role_text(latest.value.role)
+            role = context.state.role_text(latest.value.role)
             index = count_text(latest.value.commit_index)
             text = f"{node} is {role}; its commit index is still {index}."
-            waited_s = (latest.at_ns - (facts.outage_since_ns or facts.now_ns)) // NS
+            waited_s = (latest.at_ns - (context.outage_since_ns or context.now_ns)) // NS
             return (Clue(kind=kind, text=text, message=latest.observation, value=waited_s),)
     return ()

@@ -130,47 +130,47 @@ class Graph:
 Condition = Callable[[RuleContext], Iterable[Finding]]
 
 
-def takes_part(facts: RuleContext, node: str) -> bool:
-    """Return whether `node`, a key of `facts.members`, is `Reachability.REACHABLE`. Unknown counts as False."""
-    return facts.members[node].reachability is Reachability.REACHABLE
+def is_participating(context: RuleContext, node: str) -> bool:
+    """Return whether `node`, a key of `context.members`, is `Reachability.REACHABLE`. Unknown counts as False."""
+    return context.members[node].reachability is Reachability.REACHABLE
 
 
-def is_back(facts: RuleContext, node: str) -> bool:
+def has_recovered(context: RuleContext, node: str) -> bool:
     """Return whether there is evidence that a lost member has returned. Suitable for `Rule.can_see`.
 
-    `node`, a key of `facts.members`, must no longer count as lost. It must also be reachable or have a valid report,
+    `node`, a key of `context.members`, must no longer count as lost. It must also be reachable or have a valid report,
     unless a write proves that one of the missing members is back (`is_any_back`).
     """
-    if facts.members[node].is_lost:
+    if context.members[node].is_lost:
         return False
-    losses = (span for span in facts.state.recent_findings if span.is_lost and span.node in facts.members)
-    missing = {span.node: span.last_ns for span in losses if not _is_seen(facts, span.node)}
-    return _is_seen(facts, node) or is_any_back(missing, facts.evidence)
+    losses = (span for span in context.state.recent_findings if span.is_lost and span.node in context.members)
+    missing = {span.node: span.last_ns for span in losses if not _is_seen(context, span.node)}
+    return _is_seen(context, node) or is_any_back(missing, context.evidence)
 
 
-def _is_seen(facts: RuleContext, node: str) -> bool:
-    return takes_part(facts, node) or node in facts.evidence.valid_observers
+def _is_seen(context: RuleContext, node: str) -> bool:
+    return is_participating(context, node) or node in context.evidence.valid_observers
 
 
-def is_measured(facts: RuleContext, node: str) -> bool:
+def is_measured(context: RuleContext, node: str) -> bool:
     """Return whether a member is `Reachability.REACHABLE` and has a current `Measurement`. Suitable for `Rule.can_see`.
 
     A measurement is current for 3.5 s times the polling slowdown, unless the server refuses connections. `node` must
-    be a key of `facts.members`.
+    be a key of `context.members`.
     """
-    return takes_part(facts, node) and bool(facts.evidence.measurements(node))
+    return is_participating(context, node) and bool(context.evidence.measurements(node))
 
 
-def has_round_trips(facts: RuleContext, node: str) -> bool:
+def has_round_trips(context: RuleContext, node: str) -> bool:
     """Return whether a member is `Reachability.REACHABLE` and the leader has request statistics for its link.
 
     The link needs at least two intervals in `find_intervals`. For the leader itself, any link counts. `node` must be a
-    key of `facts.members`. Suitable for `Rule.can_see`.
+    key of `context.members`. Suitable for `Rule.can_see`.
     """
-    leader = facts.leadership.leader
-    links = find_intervals(facts.evidence, leader, facts.members)
+    leader = context.leadership.leader
+    links = find_intervals(context.evidence, leader, context.members)
     own_links = (intervals for peer, intervals in links.items() if node in (peer, leader))
-    return takes_part(facts, node) and any(len(intervals) > 1 for intervals in own_links)
+    return is_participating(context, node) and any(len(intervals) > 1 for intervals in own_links)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -201,7 +201,7 @@ class Rule:
         topic: Conditions with the same topic share an incident. By default, each has its own.
         explains: The rules whose findings are treated as symptoms of this fault if they affect the same member at the
             same time. Must not form a cycle.
-        doubt: An alternative explanation, appended to the first `advice` step while the cause is only probable.
+        caveat: An alternative explanation, appended to the first `advice` step while the cause is only probable.
         graphs: The relevant graphs, ordered from cause to effect, as `Graph` objects or keys of built-in graphs.
         refutes: The presumed causes that a retrospective finding by this rule overrides for the same member and time.
         can_see: Returns whether current reports would reveal the fault on a given member. The fault cannot end while
@@ -238,10 +238,10 @@ class Rule:
     variants: Mapping[str, Variant] = field(default_factory=dict, hash=False)
     topic: str = ""
     explains: AbstractSet[str] = frozenset()
-    doubt: str = ""
+    caveat: str = ""
     graphs: Sequence[Graph | str] = ()
     refutes: AbstractSet[str] = frozenset()
-    can_see: Callable[[RuleContext, str], bool] = takes_part
+    can_see: Callable[[RuleContext, str], bool] = is_participating
     is_detail_of_one: bool = False
     mentions_writes: bool = False
     is_planned: bool = False
@@ -279,14 +279,14 @@ class Rule:
         """The keys of `graphs`, in the same order."""
         return [graph.key if isinstance(graph, Graph) else graph for graph in self.graphs]
 
-    def is_visible(self, facts: RuleContext, node: str) -> bool:
+    def is_visible(self, context: RuleContext, node: str) -> bool:
         """Return whether current reports would reveal this fault, so that the lack of a finding rules it out.
 
         Args:
-            facts: The rule context. Without any valid report, the result is False.
+            context: The rule context. Without any valid report, the result is False.
             node: The member, for `can_see`. For "" (the cluster) or a former member, any valid report is enough.
         """
-        return bool(facts.evidence.valid_observers) and (node not in facts.members or self.can_see(facts, node))
+        return bool(context.evidence.valid_observers) and (node not in context.members or self.can_see(context, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
         """Return the variant selected by an incident's clues, or an empty `Variant` if none matches.
@@ -302,16 +302,16 @@ class Rule:
                 return self.variants[suffix]
         return Variant()
 
-    def find(self, facts: RuleContext, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
+    def find(self, context: RuleContext, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Evaluate the rule and return its findings, with `cause` and `clues` set. `merge` adds the headlines.
 
         Args:
-            facts: The rule context.
+            context: The rule context.
             explained: The members for which a better cause was found. A rule with `Scope.CAUSE` drops its DEGRADED
                 findings that only affect such members.
         """
         findings = []
-        for finding in self.condition(facts):
+        for finding in self.condition(context):
             can_be_explained = self.scope is Scope.CAUSE and finding.level is Health.DEGRADED and bool(finding.nodes)
             if can_be_explained and explained >= set(finding.nodes):
                 continue
@@ -370,17 +370,17 @@ class Rule:
         """
         if self.is_detail_of_one and len(nodes) > 1:
             detail = ""
-        words = sentence_words(nodes, detail, is_probable=is_probable)
+        placeholders = template_values(nodes, detail, is_probable=is_probable)
 
         template = self.resolved if is_over else self.active
         if not detail:  # nothing was measured
             template = template.removesuffix(" ({detail})")
         if is_leader:
             template = template.replace("{nodes} ", "{nodes}, the leader, ", 1)
-        return template.format_map(words | {"duration": duration})
+        return template.format_map(placeholders | {"duration": duration})
 
 
-def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> dict[str, str]:
+def template_values(nodes: Sequence[str], detail: str, *, is_probable: bool) -> dict[str, str]:
     """Return the placeholder values for a rule's message templates, except `{duration}` and `{who}`.
 
     Args:

@@ -88,7 +88,7 @@ def apply_status(
 
     by_peer = latency_by_peer(status)
     is_first = report.status is None
-    report = _apply_go_parts(report, status, by_peer, observation)
+    report = _apply_go_fields(report, status, by_peer, observation)
     report = with_status(report, member_status, observation)
     report = _with_other_role(report, status.state)
     if by_peer:
@@ -223,7 +223,7 @@ def apply_state_change(report: MemberReport, change: StateChange, observation: O
     is_same_role = report.has_role(role)
     # The Go gateway leaves the term at 0, which means that it is unknown (wire.md §3).
     has_term = change.term > 0
-    is_new_term = has_term and change.term != report.present_term
+    is_new_term = has_term and change.term != report.latest_term
     if is_same_role and not is_new_term:
         return _with_other_role(report, change.new_state)
 
@@ -275,7 +275,7 @@ def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberRepor
     return replace(report, means=means) if means else report
 
 
-def _apply_go_parts(
+def _apply_go_fields(
     report: MemberReport, status: Status, by_peer: dict[str, PeerLatency], observation: Observation
 ) -> MemberReport:
     """Apply status fields specific to the Go gateway. Return the original report if there are none."""

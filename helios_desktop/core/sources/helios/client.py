@@ -158,8 +158,8 @@ class GatewayClient:
         try:
             return await self._fetch_token(path, encode(request))
         except CallError as error:
-            is_doubtful = error.failure.diagnosis or self._refusal_status == HTTPStatus.FORBIDDEN
-            if error.failure.cause is Cause.BAD_CREDENTIALS and is_doubtful:
+            may_be_proxy = error.failure.diagnosis or self._refusal_status == HTTPStatus.FORBIDDEN
+            if error.failure.cause is Cause.BAD_CREDENTIALS and may_be_proxy:
                 self._is_blocked = True
                 await self._raise_if_blocked(path)
             raise
@@ -206,7 +206,7 @@ class GatewayClient:
 
         text = body.decode("utf-8", "replace")
         if status == 200 and text.lstrip().startswith("{"):
-            is_suspect = self.redactor.finds_secret(text)
+            is_suspect = self.redactor.may_contain_secret(text)
             is_error = is_suspect and isinstance(decode_body(BODY_TYPES[call.source], text), Malformed)
             return RestResponse(status, self.redactor.error(text) if is_error else self.redactor.data(text))
 
@@ -216,7 +216,7 @@ class GatewayClient:
 
     def without_secrets(self, message: str) -> str:
         """Return a WebSocket message with its secrets redacted, so that it can be recorded."""
-        if not self.redactor.finds_secret(message):
+        if not self.redactor.may_contain_secret(message):
             return message
         frame = decode(message)
         if not isinstance(frame.body, ServerError | Malformed | Unknown):

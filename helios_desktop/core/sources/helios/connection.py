@@ -469,7 +469,7 @@ class Connection:
             self._has_renewed_for_read = False
             self._emit(self._authenticator.fetch_token())
 
-    # Failures: log in again, retry later, or stop and leave the next attempt to `Retries`
+    # Failures: log in again, retry later, or stop and leave the next attempt to `RetryScheduler`
 
     def _handle_failure(self, failure: Failure, now_ns: int) -> None:
         if failure.cause is Cause.BAD_CREDENTIALS:

@@ -97,11 +97,11 @@ class Handover:
         return now_ns > self._until_ns or self._take(self._read(text))
 
     def _take(self, message: _Message) -> bool:
-        twins = self._delivered.get(message.content, [])
-        for index, sent_ns in enumerate(twins):
+        duplicates = self._delivered.get(message.content, [])
+        for index, sent_ns in enumerate(duplicates):
             if abs(sent_ns - message.sent_ns) <= NS:  # a gateway may timestamp each copy separately
-                del twins[index]
-                if message.content == self._last.content and not twins:
+                del duplicates[index]
+                if message.content == self._last.content and not duplicates:
                     self._last = self._last._replace(sent_ns=0, number=0)  # all later messages are newer
                 return False
         if message.kind in _STATES:

@@ -59,7 +59,7 @@ from helios_protocol.messages import (
 )
 from helios_protocol.timestamps import NS_PER_MS, parse_duration
 
-MAX_UNREAD: Final = 20
+MAX_SKIPPED_FIELDS: Final = 20
 _MAX_NAME_IN_PATH: Final = 60
 """Length to which keys are truncated in field paths, since a key may be megabytes long."""
 
@@ -79,7 +79,7 @@ class PartialDecoder:
     """Converts parsed JSON to typed values, skipping invalid optional fields. Use one instance per message.
 
     Attributes:
-        unread: Paths of up to `MAX_UNREAD` fields that were skipped because of their type or size.
+        unread: Paths of up to `MAX_SKIPPED_FIELDS` fields that were skipped because of their type or size.
     """
 
     def __init__(self) -> None:
@@ -104,7 +104,7 @@ class PartialDecoder:
 
     def note(self, path: str) -> None:
         """Record the path of an invalid field, such as "data.peers", unless `unread` is full."""
-        if len(self.unread) < MAX_UNREAD:
+        if len(self.unread) < MAX_SKIPPED_FIELDS:
             self.unread.append(path)
 
     def _read(self, value: Any, kind: Type, path: str) -> Any:
@@ -140,14 +140,14 @@ class PartialDecoder:
         read: dict[str, Any] = {}
         for field in kind.fields:
             item = value.get(field.encode_name)
-            below = f"{path}.{field.encode_name}"
+            child_path = f"{path}.{field.encode_name}"
             if field.required:
-                read[field.name] = self._read(item, field.type, below)
+                read[field.name] = self._read(item, field.type, child_path)
             elif item is not None:
                 try:
-                    read[field.name] = self._read(item, field.type, below)
+                    read[field.name] = self._read(item, field.type, child_path)
                 except UnreadableError:
-                    self.note(below)
+                    self.note(child_path)
         return kind.cls(**read)
 
     def _dict(self, value: dict[str, Any], kind: DictType, path: str) -> dict[str, Any]:
@@ -155,11 +155,11 @@ class PartialDecoder:
         if kind.max_length is not None and len(value) > kind.max_length:
             self.note(path)
         for name, item in islice(value.items(), kind.max_length):
-            below = f"{path}.{name[:_MAX_NAME_IN_PATH]}"
+            child_path = f"{path}.{name[:_MAX_NAME_IN_PATH]}"
             try:
-                read[self._read(name, kind.key_type, below)] = self._read(item, kind.value_type, below)
+                read[self._read(name, kind.key_type, child_path)] = self._read(item, kind.value_type, child_path)
             except UnreadableError:
-                self.note(below)
+                self.note(child_path)
         if value and not read:
             raise UnreadableError(f"nothing in `{path}` can be decoded")
         return read
@@ -286,10 +286,10 @@ def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
     aggregated = value.get("aggregated")
     peers = _by_id(value.get("peers"))
     if isinstance(aggregated, dict) and all(isinstance(kind, dict) for kind in aggregated.values()):
-        guide = decoder.read({"aggregated": aggregated, "peers": peers}, _SpecLatency)
-        if guide.aggregated is None and guide.peers is None:
+        documented = decoder.read({"aggregated": aggregated, "peers": peers}, _SpecLatency)
+        if documented.aggregated is None and documented.peers is None:
             raise UnreadableError("nothing in `data.aggregated` can be read")
-        return Latency(aggregated=guide.aggregated, peers=guide.peers)
+        return Latency(aggregated=documented.aggregated, peers=documented.peers)
     if not value or any(_is_peer(peer) for peer in value.values()):
         return Latency(peers=decoder.read(_by_id(value), _PeerLatencies))
     rest = decoder.read({**value, "peers": peers}, _RestLatency)

@@ -44,7 +44,7 @@ from helios_desktop.core.sources.helios.lenient_decoder import PartialDecoder
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, HISTOGRAM_SOURCE, RAFT_NOT_ENABLED
 from helios_desktop.core.sources.reader import ParseResult, Reader
 from helios_protocol.json_codec import DECODE_ERRORS, decode_as
-from helios_protocol.message_types import PUSHED
+from helios_protocol.message_types import CHANGE_BODIES
 from helios_protocol.messages import (
     MAX_TEXT,
     Body,
@@ -200,7 +200,7 @@ def _read_response(
     body = decode_body(body_type, observation.text, decoder)
     is_old = _is_stale_response(memory, report, body, observation)
     if not is_old:
-        memory = _with_naming(memory, body, others)
+        memory = _with_leader_reporting(memory, body, others)
         memory, report = _apply(memory, report, body, observation, timestamp="")
     return ParseResult(
         memory, report, _capabilities(memory), is_partly_parsed=bool(decoder.unread), is_out_of_order=is_old
@@ -227,7 +227,7 @@ def _read_frame(
             memory = replace(memory, ended_boot=memory.boot)
             report = MemberReport(report.node)
 
-    is_repeated = type(body) in PUSHED and _fingerprint(observation.text) in memory.recent_pushes
+    is_repeated = type(body) in CHANGE_BODIES and _fingerprint(observation.text) in memory.recent_pushes
     is_old = is_repeated or _is_stale(memory, report, message, observation)
     lost_messages = _lost_before(memory, message)
     missed_statuses = _missed_statuses(memory, report, body, observation)
@@ -240,7 +240,7 @@ def _read_frame(
 
     memory = _remember_envelope(memory, message, observation)
     if not is_old:
-        memory = _with_naming(memory, body, others)
+        memory = _with_leader_reporting(memory, body, others)
         memory, report = _apply(memory, report, body, observation, message.timestamp)
     return ParseResult(
         memory,
@@ -268,7 +268,7 @@ def _capabilities(memory: ReaderState) -> Capabilities | None:
     return None if memory.status is None else _DOCUMENTED
 
 
-def _with_naming(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
+def _with_leader_reporting(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
     """Determine whether an absent leader ID in a status means that the node has no leader.
 
     On some servers, followers never report their leader (wire.md §4). Until some node has reported one, only an empty
@@ -296,7 +296,7 @@ def _fingerprint(text: str) -> str:
 
 def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: Observation) -> ReaderState:
     # Without sub-second timestamps, two distinct changes may have identical text.
-    if type(message.body) in PUSHED and message.seq is None and "." in message.timestamp:
+    if type(message.body) in CHANGE_BODIES and message.seq is None and "." in message.timestamp:
         pushes = (*memory.recent_pushes, _fingerprint(observation.text))
         memory = replace(memory, recent_pushes=pushes[-MAX_REMEMBERED_PUSHES:])
 
@@ -417,10 +417,10 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
     rounding_ns = 0 if "." in timestamp else NS
 
     if server_ns is None or old_offset_ns is None:
-        made_ns = now_ns
+        created_ns = now_ns
     else:
-        made_ns = server_ns + rounding_ns - old_offset_ns + error_ns
-    answered_count = max(1, bisect_right(memory.pings_ns, made_ns))
+        created_ns = server_ns + rounding_ns - old_offset_ns + error_ns
+    answered_count = max(1, bisect_right(memory.pings_ns, created_ns))
     rtt_ns = max(0, now_ns - memory.pings_ns[answered_count - 1])
     memory = replace(memory, pings_ns=memory.pings_ns[answered_count:], rtt_ns=rtt_ns)
     if server_ns is None:

@@ -176,7 +176,7 @@ async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
 
 
 @dataclass(frozen=True, slots=True)
-class _Running:
+class _RunResources:
     """Resources that exist only while `run` is active."""
 
     group: asyncio.TaskGroup
@@ -214,7 +214,7 @@ class HeliosSession:
 
         self._inputs: deque[Input] = deque([Connect()])
         self._changed = asyncio.Event()
-        self._running: _Running | None = None
+        self._running: _RunResources | None = None
         self._is_stepping = False
         self._is_stopping = False
         self._last_poll = Poll(frozenset())
@@ -234,7 +234,7 @@ class HeliosSession:
         gateway = GatewayClient(self._endpoint, node=self._options.node, protocols=protocols, on_bytes=self._on_bytes)
         try:
             async with asyncio.TaskGroup() as group:
-                self._running = _Running(group, gateway)
+                self._running = _RunResources(group, gateway)
                 try:
                     await self._drive()
                 finally:
@@ -347,7 +347,7 @@ class HeliosSession:
             self._is_stepping = False
         self._changed.set()
 
-    def _perform(self, effect: Effect, running: _Running) -> None:
+    def _perform(self, effect: Effect, running: _RunResources) -> None:
         group = running.group
         match effect:
             case Announce(change):
@@ -540,11 +540,11 @@ class HeliosSession:
         socket.is_ready.clear()
 
         for text in handover.switch(self._now_ns()):
-            self._pass_on(socket, text, self._now_ns())
+            self._forward(socket, text, self._now_ns())
         self.subscribe(self._connection.topics)
         return True
 
-    def _pass_on(self, socket: LiveSocket, text: str, at_ns: int) -> None:
+    def _forward(self, socket: LiveSocket, text: str, at_ns: int) -> None:
         if socket.is_relay:
             self._options.on_relayed(text)
         else:
@@ -571,7 +571,7 @@ class HeliosSession:
             if self._connection.accept_frame(socket.epoch, at_ns):
                 is_new_message = handover is None or is_old_socket or handover.is_new(text, at_ns)
                 if is_new_message:
-                    self._pass_on(socket, text, at_ns)
+                    self._forward(socket, text, at_ns)
             if handover is not None and is_old_socket and handover.add_old(text, at_ns):
                 return Failure(Cause.NONE)
 

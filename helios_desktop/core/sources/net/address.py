@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE
 
 Scheme = Literal["http", "https", "ssh"]
 
-OTHER_PORTS: Final[set[int]] = set()
+PLUGIN_PORTS: Final[set[int]] = set()
 """Ports claimed by plugins (`Source.ports`). A Helios address on one of these needs `ws://` or `wss://`."""
 
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
@@ -128,7 +128,7 @@ class Address:
     def __str__(self) -> str:
         if self.is_ssh:
             return f"ssh://{self.user}{'@' if self.user else ''}{self.name}"
-        gateway_scheme = "ws" if self.port in OTHER_PORTS else "http"
+        gateway_scheme = "ws" if self.port in PLUGIN_PORTS else "http"
         if self.is_socket:
             scheme = "unix"
         elif self.is_helios:

@@ -19,7 +19,7 @@ OPAQUE_TOKEN_LIFE_S: Final = 900
 _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
-_TURN_S: Final = 3.0
+_MAX_LOCK_HOLD_S: Final = 3.0
 """Maximum time that one login may block the next, in case its gateway is unreachable."""
 
 
@@ -80,7 +80,7 @@ class RefusedPasswords:
     def __init__(self) -> None:
         self._refused: dict[_Key, tuple[str, Failure]] = {}
         self._accepted: set[_Key] = set()
-        self._turns: defaultdict[_Key, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._locks: defaultdict[_Key, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     async def log_in(
         self,
@@ -114,7 +114,7 @@ class RefusedPasswords:
         """
         account = credentials.username, credentials.password
         shared = _Key(*account, f"cluster {cluster}")
-        async with self._turn(shared, is_renewal=is_renewal):
+        async with self._serialize_login(shared, is_renewal=is_renewal):
             self._check(gateway, (_Key(*account, gateway), shared, _Key(*account, "")))
             try:
                 result = await log_in()
@@ -134,14 +134,14 @@ class RefusedPasswords:
             return result
 
     @asynccontextmanager
-    async def _turn(self, key: _Key, *, is_renewal: bool) -> AsyncIterator[None]:
+    async def _serialize_login(self, key: _Key, *, is_renewal: bool) -> AsyncIterator[None]:
         with ExitStack() as turn:
-            await self._turns[key].acquire()
-            turn.callback(self._turns[key].release)
+            await self._locks[key].acquire()
+            turn.callback(self._locks[key].release)
             if key in self._accepted and not is_renewal:
                 turn.close()
             else:
-                turn.callback(asyncio.get_running_loop().call_later(_TURN_S, turn.close).cancel)
+                turn.callback(asyncio.get_running_loop().call_later(_MAX_LOCK_HOLD_S, turn.close).cancel)
             yield
 
     def allow(self, credentials: Credentials) -> bool:

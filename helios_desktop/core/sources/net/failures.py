@@ -15,7 +15,7 @@ _BYPASS: Final = (
     "If a proxy wants its own login, such as single sign-on, use an address or a tunnel that bypasses it, or ask its "
     "administrator for an exception."
 )
-_SIGN_IN_AGAIN: Final = "Use a new token, or log in with a username and a password."
+_LOG_IN_AGAIN: Final = "Use a new token, or log in with a username and a password."
 _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
 
 
@@ -193,8 +193,8 @@ _DIAGNOSED: Final = {
     Diagnosis.LOGIN_REQUIRED: FailureTemplate(
         "The {server} requires a login", "Log in with a username (--user) or a token (HELIOS_TOKEN)."
     ),
-    Diagnosis.TOKEN_EXPIRED: FailureTemplate("The token has expired", _SIGN_IN_AGAIN),
-    Diagnosis.TOKEN_REFUSED: FailureTemplate("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
+    Diagnosis.TOKEN_EXPIRED: FailureTemplate("The token has expired", _LOG_IN_AGAIN),
+    Diagnosis.TOKEN_REFUSED: FailureTemplate("The token was refused", _LOG_IN_AGAIN, "it is wrong, or has expired"),
     Diagnosis.NEW_TOKEN_REFUSED: FailureTemplate(
         "Logged in, but the new token was refused",
         "A proxy may not pass on the Authorization header, or a load balancer may need sticky sessions.",

@@ -20,7 +20,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of, status_text
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_request
-from helios_desktop.core.sources.net.proxies import Proxy, proxy_of, through
+from helios_desktop.core.sources.net.proxies import Proxy, proxy_of, proxy_suffix
 from helios_desktop.core.sources.net.proxy_detection import interception, is_web_page, page_title
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
@@ -152,9 +152,9 @@ class HttpClient:
             body: The page's HTML. Its title is redacted and truncated.
         """
         title = detail_of(self.redactor.detail(page_title(body)), _MAX_TITLE_CHARACTERS)
-        return (text if title in text else f"{text}: “{title}”") + through(self._reading_proxy())
+        return (text if title in text else f"{text}: “{title}”") + proxy_suffix(self._plaintext_proxy())
 
-    def _reading_proxy(self) -> Proxy | None:
+    def _plaintext_proxy(self) -> Proxy | None:
         """Return the configured proxy if it sees requests in plaintext and could therefore answer them."""
         return None if self._address.is_encrypted or self._loopback_only is not None else proxy_of(self._address)
 
@@ -185,7 +185,7 @@ class HttpClient:
         if failure is None:
             return None
 
-        proxy = self._reading_proxy()
+        proxy = self._plaintext_proxy()
         if proxy is not None and response.status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
             return proxy.refusal(response.status)
         return replace(failure, detail=self.describe_page(self.redactor.detail(failure.detail), body))
@@ -216,7 +216,7 @@ class HttpClient:
             return failure
         if failure.cause is Cause.TLS or isinstance(error, aiohttp.ClientConnectorError):
             failure = await diagnose(error, self._address, self._tls)
-            return replace(failure, detail=failure.detail + through(proxy))
+            return replace(failure, detail=failure.detail + proxy_suffix(proxy))
         return await diagnose_closed(self._address, self._tls) or failure
 
     def _tls_options(self) -> dict[str, Any]:

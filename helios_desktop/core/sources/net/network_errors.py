@@ -11,10 +11,10 @@ import aiohttp
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import Failure, detail_of
-from helios_desktop.core.sources.net.proxies import Proxy, through
+from helios_desktop.core.sources.net.proxies import Proxy, proxy_suffix
 from helios_desktop.core.sources.net.tls import TrustError
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
-from helios_system.compat import system_reason
+from helios_system.compat import os_error_message
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
 """Exceptions that connecting may raise. SSL errors and timeouts are subclasses of `OSError`."""
@@ -41,7 +41,7 @@ def failure_of_request(error: BaseException, address: Address, proxy: Proxy | No
         return proxy.failure(failure_of_error(error, proxy_address).detail)
 
     failure = failure_of_error(error, address)
-    return replace(failure, detail=failure.detail + through(proxy))
+    return replace(failure, detail=failure.detail + proxy_suffix(proxy))
 
 
 def failure_of_error(error: BaseException, address: Address) -> Failure:
@@ -88,11 +88,11 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
         case _:
             raise error
 
-    diagnosis = diagnosis or _tunnel_doubt(cause, address)
+    diagnosis = diagnosis or _tunnel_diagnosis(cause, address)
     return Failure(cause, detail_of(f"{address.host_and_port}: {text}"), diagnosis=diagnosis)
 
 
-def _tunnel_doubt(cause: Cause, address: Address) -> Diagnosis:
+def _tunnel_diagnosis(cause: Cause, address: Address) -> Diagnosis:
     """Return `LOCAL_PORT` if a local tunnel may have caused the failure.
 
     Connections are refused after a tunnel exits, and closed while its remote end is down.
@@ -118,7 +118,7 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
     if isinstance(error, socket.gaierror):
         return Cause.UNKNOWN_HOST, error.strerror or "unknown host"
 
-    text = system_reason(error) or str(error) or _CLOSED
+    text = os_error_message(error) or str(error) or _CLOSED
     if isinstance(error, ConnectionRefusedError) or error.errno == errno.ECONNREFUSED:
         return Cause.REFUSED, text
     if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:

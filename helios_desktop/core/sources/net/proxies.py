@@ -70,7 +70,7 @@ def proxy_of(address: Address) -> Proxy | None:
     raise CallError(Proxy(variable, URL()).failure("only http:// and https:// proxies are supported"))
 
 
-def through(proxy: Proxy | None) -> str:
+def proxy_suffix(proxy: Proxy | None) -> str:
     """Return a failure detail suffix such as ", through the proxy in https_proxy", or "" without a proxy."""
     return "" if proxy is None else f", through the proxy in {proxy.variable}"
 

@@ -33,7 +33,7 @@ _CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.)")
 _WORD_START: Final = re.compile(r"(?<![^\W_])|(?<=%\w\w)|(?<=\\\w)|(?<=\\u\w{4})")
 _STRING: Final = r'"(?:[^"\\]++|\\.)*+"'
 _STRINGS: Final = re.compile(_STRING)
-_TELLING_FIELDS: Final = re.compile(
+_SENSITIVE_FIELDS: Final = re.compile(
     rf'((?:errors?|message|reason|password|token|secret)"\s*+:[\s\[]*+)({_STRING}(?:\s*+,\s*+{_STRING}(?!\s*:))*+)',
     re.IGNORECASE,
 )
@@ -46,7 +46,7 @@ class Redactor:
 
     def __init__(self, *secrets: str) -> None:
         """Create a redactor with permanent secrets, which are never evicted."""
-        self._permanent = frozenset[str]().union(*map(_spellings, secrets))
+        self._permanent = frozenset[str]().union(*map(_encoded_forms, secrets))
         self._recent: dict[str, frozenset[str]] = {}
         self._cookies = frozenset[str]()
         self._cookie_values = frozenset[str]()
@@ -54,7 +54,7 @@ class Redactor:
 
     def remember(self, secret: str) -> None:
         """Add a secret to redact, such as the token from a login. Only the 16 most recently added are kept."""
-        self._recent[secret] = self._recent.pop(secret, frozenset()) or _spellings(secret)
+        self._recent[secret] = self._recent.pop(secret, frozenset()) or _encoded_forms(secret)
         if len(self._recent) > _MAX_REMEMBERED:
             del self._recent[next(iter(self._recent))]
         self._collect()
@@ -66,14 +66,14 @@ class Redactor:
         load balancer's cookie can be the name of a node.
         """
         pairs = (f"{name}={value}" for name, value in cookies.items())
-        self._cookie_values = frozenset[str]().union(*map(_spellings, filter(_KEY.search, cookies.values())))
-        self._cookies = self._cookie_values.union(*map(_spellings, pairs))
+        self._cookie_values = frozenset[str]().union(*map(_encoded_forms, filter(_KEY.search, cookies.values())))
+        self._cookies = self._cookie_values.union(*map(_encoded_forms, pairs))
         self._collect()
 
     def _collect(self) -> None:
         self._all = sorted(self._permanent.union(self._cookies, *self._recent.values()), key=len, reverse=True)
 
-    def finds_secret(self, text: str) -> bool:
+    def may_contain_secret(self, text: str) -> bool:
         """Return whether the text may contain a secret or a prefix of one."""
         return self._hide(text) != text
 
@@ -82,20 +82,20 @@ class Redactor:
         # Append an ellipsis, since the server may have truncated the text in the middle of a secret.
         return detail_of(self._hide(text[:_MAX_SEARCHED_CHARACTERS] + " …").removesuffix(" …"))
 
-    def error(self, text: str, kept: Collection[str | None] = ()) -> str:
+    def error(self, text: str, exempt: Collection[str | None] = ()) -> str:
         """Redact secrets of any length from an error or unrecognized message.
 
         Args:
             text: Plain text or JSON. JSON remains valid, unless it is very long and so is truncated.
-            kept: JSON strings to leave unchanged, even if they contain a secret.
+            exempt: JSON strings to leave unchanged, even if they contain a secret.
         """
-        if not self.finds_secret(text):
+        if not self.may_contain_secret(text):
             return text
         if len(text) > _MAX_KEPT_CHARACTERS:
             return self._hide(text[:_MAX_KEPT_CHARACTERS] + "…")
         if isinstance(decode_as(msgspec.Raw, text), Malformed):
             return self._hide(text)
-        return self._hide_in_strings(text, kept)
+        return self._hide_in_strings(text, exempt)
 
     def data(self, text: str) -> str:
         """Redact secrets from a regular JSON message. Use `error` for error messages.
@@ -103,20 +103,20 @@ class Redactor:
         Secrets of 16 or more characters are replaced everywhere. Shorter secrets are replaced only in fields such as
         "error", "message" and "password", because a short password can also be a node's name.
         """
-        if not self.finds_secret(text):
+        if not self.may_contain_secret(text):
             return text
         names = self._cookie_values.difference(self._permanent, *self._recent.values())
         for secret in self._all:
             if len(secret) >= _MIN_TOKEN_CHARACTERS and secret not in names:
                 text = text.replace(secret, "…")
-        return _TELLING_FIELDS.sub(lambda field: field[1] + self._hide_in_strings(field[2]), text, count=_MAX_FIELDS)
+        return _SENSITIVE_FIELDS.sub(lambda field: field[1] + self._hide_in_strings(field[2]), text, count=_MAX_FIELDS)
 
-    def _hide_in_strings(self, text: str, kept: Collection[str | None] = ()) -> str:
+    def _hide_in_strings(self, text: str, exempt: Collection[str | None] = ()) -> str:
         def hide(found: re.Match[str]) -> str:
             string = decode_as(str, found[0])
             if isinstance(string, Malformed):
                 return self._hide(found[0])
-            hidden = string if string in kept else self._hide(string)
+            hidden = string if string in exempt else self._hide(string)
             return found[0] if hidden == string else json.dumps(hidden, ensure_ascii=False)
 
         # The matching limit applies to all strings combined.
@@ -155,7 +155,7 @@ def _is_secret(secret: str, text: str, start: int, end: int) -> bool:
     return is_word_start and not text[end : end + 1].isalnum()
 
 
-def _spellings(secret: str) -> frozenset[str]:
+def _encoded_forms(secret: str) -> frozenset[str]:
     """Return the secret's raw, escaped and double-escaped forms. A JSON error may quote a JSON request."""
     if not secret:
         return frozenset()

@@ -96,7 +96,7 @@ class Backoff:
         self.retry_ns = from_ns + int(self._rng.uniform(min_s, max_s) * NS)
 
 
-class Retries:
+class RetryScheduler:
     """Retry scheduler for a cluster's rejected sessions.
 
     Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
@@ -171,14 +171,14 @@ class Retries:
         if is_final(cause, diagnosis) or (is_setup and not self._is_proven):
             return None
         if not may_lock:
-            return now_ns + _doubled_ns(FIRST_RETRY_S, self._attempts[session], MAX_BACKOFF_S)
+            return now_ns + _backoff_ns(FIRST_RETRY_S, self._attempts[session], MAX_BACKOFF_S)
         self._logins.add(session)
         self._login_attempts += 1
         last_ns = max(now_ns, *(self.waiting.get(other) or 0 for other in self._logins))
-        return last_ns + _doubled_ns(FIRST_LOGIN_RETRY_S, self._login_attempts, MAX_LOGIN_RETRY_S)
+        return last_ns + _backoff_ns(FIRST_LOGIN_RETRY_S, self._login_attempts, MAX_LOGIN_RETRY_S)
 
 
-def _doubled_ns(first_s: float, attempt: int, max_s: float) -> int:
+def _backoff_ns(first_s: float, attempt: int, max_s: float) -> int:
     return int(min(max_s, first_s * 2 ** min(attempt - 1, 16)) * NS)
 
 
@@ -192,7 +192,7 @@ def is_final(cause: Cause, diagnosis: Diagnosis) -> bool:
 
 
 def needs_user(cause: Cause, *, has_worked: bool) -> bool:
-    """Return whether a failure probably needs user action. The session then stops until `Retries` restarts it.
+    """Return whether a failure probably needs user action. The session then stops until `RetryScheduler` restarts it.
 
     Args:
         cause: The failure cause.

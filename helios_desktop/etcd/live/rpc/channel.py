@@ -35,7 +35,7 @@ _TOO_LARGE: Final = Failure(Cause.SERVER_ERROR, f"the response has more than {si
 _FLOODED: Final = Failure(Cause.SERVER_ERROR, "the response has too many HTTP/2 frames or headers")
 
 
-class _Frames:
+class _FrameLimiter:
     """Limiter that checks incoming HTTP/2 frames before they are decoded (RFC 9113 §4.1).
 
     Attributes:
@@ -90,7 +90,7 @@ class _Protocol(H2Protocol):
 
     def __init__(self, config: Configuration, h2_config: H2Configuration) -> None:
         super().__init__(Handler(), config, h2_config)
-        self.frames = _Frames()
+        self.frames = _FrameLimiter()
         self.error: BaseException | None = None
         self.failure: Failure | None = None
 

@@ -15,14 +15,14 @@ from grpclib.exceptions import GRPCError
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.sources.net.proxies import proxy_of, through
+from helios_desktop.core.sources.net.proxies import proxy_of, proxy_suffix
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.channel import GrpcChannel
 from helios_desktop.etcd.live.rpc.proxy_detection import find_http_2_proxy
 from helios_protocol.messages import MAX_MEMBERS
-from helios_system.timeouts import patient_timeout
+from helios_system.timeouts import lag_tolerant_timeout
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
@@ -121,13 +121,13 @@ class EtcdClient:
 
     async def _call(self, call: Call, request: Message, timeout_s: float) -> Message:
         try:
-            async with patient_timeout(timeout_s):
+            async with lag_tolerant_timeout(timeout_s):
                 connection = await self._connect()
                 return await connection.call(call, request, self._token)
         except TimeoutError:
             await self.close()  # after packet loss, a new connection recovers sooner than the old one
             address = self._endpoint.address
-            detail = f"{address.name}: no response in time{through(proxy_of(address))}"
+            detail = f"{address.name}: no response in time{proxy_suffix(proxy_of(address))}"
             raise CallError(Failure(Cause.TIMEOUT, detail)) from None
 
     async def _connect(self) -> GrpcChannel:

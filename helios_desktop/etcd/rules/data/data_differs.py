@@ -22,19 +22,19 @@ etcd reads the revision before the indices, so a single sample may be too low.
 """
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if facts.recent(cause="split_brain") is not None:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if context.recent(cause="split_brain") is not None:
         return
-    if finding := _by_hashes(facts) or _by_revisions(facts) or _by_alarm(facts):
+    if finding := _by_hashes(context) or _by_revisions(context) or _by_alarm(context):
         yield finding
 
 
-def _by_hashes(facts: RuleContext) -> Finding | None:
-    comparison = confirmed_difference(facts.state)
+def _by_hashes(context: RuleContext) -> Finding | None:
+    comparison = confirmed_difference(context.state)
     if comparison is None:
         return None
     largest, *others = comparison.groups
-    minority = sorted_names(node for group in others for node in group if node in facts.members)
+    minority = sorted_names(node for group in others for node in group if node in context.members)
     return Finding(
         nodes=tuple(minority) if len(largest) > len(others[0]) else (),
         text=comparison.text,
@@ -45,13 +45,13 @@ def _by_hashes(facts: RuleContext) -> Finding | None:
     )
 
 
-def _by_revisions(facts: RuleContext) -> Finding | None:
-    reports = {node: observer.report for node, observer in facts.evidence.valid_observers.items()}
+def _by_revisions(context: RuleContext) -> Finding | None:
+    reports = {node: observer.report for node, observer in context.evidence.valid_observers.items()}
     revisions = {pair for report in reports.values() for pair in _revisions(report)}
     if len(dict(revisions)) == len(revisions):
         return None  # all members agree on the revision at each log position
 
-    earlier = facts.recent(cause="data_differs")
+    earlier = context.recent(cause="data_differs")
     confirmations = 1 if earlier and earlier.value else _CONFIRMATIONS
     pairs = {}
     for node, other in permutations(reports, 2):
@@ -90,8 +90,8 @@ def _revisions(report: MemberReport) -> Iterator[tuple[tuple[object, ...], int]]
             yield (status.leader, status.term, status.applied_index), status.revision
 
 
-def _by_alarm(facts: RuleContext) -> Finding | None:
-    alarm = find_alarm(facts, "corrupt")
+def _by_alarm(context: RuleContext) -> Finding | None:
+    alarm = find_alarm(context, "corrupt")
     if alarm is None:
         return None
     node = alarm.value.node
@@ -104,12 +104,12 @@ def _by_alarm(facts: RuleContext) -> Finding | None:
     )
 
 
-def _is_compared(facts: RuleContext, node: str) -> bool:
-    reports = {member: observer.report for member, observer in facts.evidence.valid_observers.items()}
+def _is_compared(context: RuleContext, node: str) -> bool:
+    reports = {member: observer.report for member, observer in context.evidence.valid_observers.items()}
     own = reports.pop(node, None)
     if own is None:
         return False
-    return len(facts.members) == 1 or any(_missing_revisions(own, report) for report in reports.values())
+    return len(context.members) == 1 or any(_missing_revisions(own, report) for report in reports.values())
 
 
 RULE = Rule(

@@ -79,8 +79,8 @@ def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
     return min(filter(None, before), default=peak), peak
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, observer in facts.evidence.observers.items():
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, observer in context.evidence.observers.items():
         report = observer.report
         large_reads = _large_reads(report.measurements)
         if large_reads is None:
@@ -95,18 +95,18 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         has_grown = peak_memory - usual_memory >= max(usual_memory, _MIN_MEMORY)
         is_repeated = sent_bytes >= 3 * database_bytes
         has_slow_disk = any(kind.slow for measurement in report.measurements[-3:] for kind in measurement.writes)
-        is_slow = facts.writes.writes is Writes.SLOW and node in facts.writes.troubled and not has_slow_disk
+        is_slow = context.writes.writes is Writes.SLOW and node in context.writes.troubled and not has_slow_disk
 
-        is_current = bool(facts.evidence.measurements(node)) and not facts.members[node].is_lost
+        is_current = bool(context.evidence.measurements(node)) and not context.members[node].is_lost
         if is_current:
-            if facts.recent(node, "slow_disk") is not None:
+            if context.recent(node, "slow_disk") is not None:
                 continue  # large reads explain CPU starvation, but must not mask a slow disk
             # If the reads started before monitoring did, the baseline memory usage is unknown.
-            is_swollen = sent_bytes >= 10 * database_bytes and peak_memory >= 2 * _MIN_MEMORY + 4 * database_bytes
-            is_strained = has_grown or is_swollen or facts.recent(node, "large_reads") is not None
+            is_bloated = sent_bytes >= 10 * database_bytes and peak_memory >= 2 * _MIN_MEMORY + 4 * database_bytes
+            is_strained = has_grown or is_bloated or context.recent(node, "large_reads") is not None
             is_harmed = is_slow or (is_repeated and is_strained)
         else:
-            is_harmed = has_grown and facts.members[node].is_lost and facts.recent(node, "stopped") is not None
+            is_harmed = has_grown and context.members[node].is_lost and context.recent(node, "stopped") is not None
         if not is_harmed:
             continue
 

@@ -36,34 +36,34 @@ def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
     last = report.measurements[-1]
     if first.watchers is None or last.watchers is None or last.watchers < first.watchers + 2 * _MANY:
         return None
-    is_swollen = (last.memory_bytes or 0) >= 1.5 * (first.memory_bytes or 0) > 0
-    is_jump = is_swollen and last.watchers >= 3 * first.watchers
+    is_bloated = (last.memory_bytes or 0) >= 1.5 * (first.memory_bytes or 0) > 0
+    is_jump = is_bloated and last.watchers >= 3 * first.watchers
     return first if is_jump or is_open else None
 
 
-def _added_in_cluster(facts: RuleContext, since_ns: int) -> int:
+def _added_in_cluster(context: RuleContext, since_ns: int) -> int:
     """Return the cluster-wide increase in watchers since `since_ns`. Members that are down count as having none."""
     added = 0
-    for node, observer in facts.evidence.observers.items():
+    for node, observer in context.evidence.observers.items():
         earlier = [usage for usage in observer.report.trend if usage.at_ns <= since_ns + NS]
         if earlier:
-            measurements = facts.evidence.measurements(node)
+            measurements = context.evidence.measurements(node)
             watchers = measurements[-1].watchers if measurements else 0
             added += (watchers or 0) - (earlier[-1].watchers or 0)
     return added
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, report in measured_members(facts):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, report in measured_members(context):
         last = report.measurements[-1]
-        is_open = facts.recent(node, "leaked_watchers") is not None
+        is_open = context.recent(node, "leaked_watchers") is not None
         if last.watchers is None or last.watchers < _MANY or not report.trend:
             continue
         first = _before_leak(report, is_open=is_open)
         if first is None:
             continue
         before = first.watchers or 0
-        if not 0 < last.watchers - before <= 2 * _added_in_cluster(facts, first.at_ns):
+        if not 0 < last.watchers - before <= 2 * _added_in_cluster(context, first.at_ns):
             continue
 
         text = f"Within {rough_age_text(last.at_ns - first.at_ns)}, the watchers on {node} rose"

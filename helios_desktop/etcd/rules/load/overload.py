@@ -7,7 +7,7 @@ from typing import Final
 from helios_desktop.core.cluster.health.symptoms import is_behind
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
-from helios_desktop.core.cluster.rules.statuses import unchanged
+from helios_desktop.core.cluster.rules.statuses import trailing_run
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.etcd.rules.metrics import measured_members
@@ -15,9 +15,9 @@ from helios_desktop.etcd.rules.metrics import measured_members
 _FAST_SYNC_MS: Final = 50  # tuned in fault tests: with slower syncs, the disk may be the cause
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, report in measured_members(facts):
-        if not is_behind(facts.evidence, node):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, report in measured_members(context):
+        if not is_behind(context.evidence, node):
             continue
         synced = [measurement for measurement in report.measurements[-3:] if measurement.sync_ms is not None]
         if not synced or synced[-1].is_receiving_snapshot:
@@ -25,10 +25,10 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         if min(measurement.sync_ms or 0 for measurement in synced) >= _FAST_SYNC_MS:
             continue
 
-        behind = unchanged(report, lambda status: status.unapplied > 0)
+        behind = trailing_run(report, lambda status: status.unapplied > 0)
         # A member that applies nothing is stuck rather than overloaded, and its first advance is just catch-up.
         steps = len({status.applied_index for status in behind}) - 1
-        was_stuck = facts.recent(node, "not_applying") is not None
+        was_stuck = context.recent(node, "not_applying") is not None
         min_steps = 2 if was_stuck else 1
         if steps >= min_steps:
             is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))

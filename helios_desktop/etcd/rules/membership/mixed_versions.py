@@ -20,37 +20,37 @@ _UPGRADE_NS: Final = 3_600 * NS
 _VERSION: Final = re.compile(r"v?([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})")
 
 
-def _versions(facts: RuleContext) -> dict[str, tuple[int, ...]]:
+def _versions(context: RuleContext) -> dict[str, tuple[int, ...]]:
     versions = {}
-    for node in sorted(facts.members):
-        status = facts.evidence.status(node)
+    for node in sorted(context.members):
+        status = context.evidence.status(node)
         if status is not None and (match := _VERSION.match(status.version)):
             versions[node] = tuple(map(int, match.groups()))
     return versions
 
 
-def _running_since_ns(facts: RuleContext, node: str) -> int:
+def _running_since_ns(context: RuleContext, node: str) -> int:
     """Return the process start time or, if the uptime is unknown, the time the connection was opened."""
-    observer = facts.evidence.valid_observers[node]
+    observer = context.evidence.valid_observers[node]
     start = observer.report.started_ns
     opened_ns = observer.connection.opened_ns
     if start is not None and start.at_ns >= (opened_ns or 0):
         return start.value
-    return opened_ns or facts.now_ns
+    return opened_ns or context.now_ns
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    versions = _versions(facts)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    versions = _versions(context)
     if len(set(versions.values())) < 2:
         return
 
-    changes_ns = [_running_since_ns(facts, node) for node in versions]
-    if len(versions) < len(facts.members):
+    changes_ns = [_running_since_ns(context, node) for node in versions]
+    if len(versions) < len(context.members):
         # A member may be down because it is being upgraded.
-        lost_members = (member for member in facts.members.values() if member.is_lost)
+        lost_members = (member for member in context.members.values() if member.is_lost)
         changes_ns += (member.since_ns or 0 for member in lost_members)
-    is_upgrading = facts.now_ns - max(changes_ns) < _UPGRADE_NS
-    if is_upgrading and facts.recent(cause="mixed_versions") is None:
+    is_upgrading = context.now_ns - max(changes_ns) < _UPGRADE_NS
+    if is_upgrading and context.recent(cause="mixed_versions") is None:
         return
 
     nodes_by_version: dict[str, list[str]] = {}
@@ -61,7 +61,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         Clue(
             kind=f"mixed_versions:{version}",
             text=f"{nodes[0]} reports the version {version}.",
-            message=facts.evidence.valid_observers[nodes[0]].report.last_report,
+            message=context.evidence.valid_observers[nodes[0]].report.last_report,
         )
         for version, nodes in nodes_by_version.items()
     )
@@ -103,5 +103,5 @@ RULE = Rule(
             "Check that all members run the intended version.", command="{etcdctl} endpoint status --cluster -w table"
         ),
     ),
-    can_see=lambda facts, _node: _versions(facts).keys() >= facts.evidence.observers.keys(),
+    can_see=lambda context, _node: _versions(context).keys() >= context.evidence.observers.keys(),
 )

@@ -30,89 +30,91 @@ _COUNTS: Final = 2
 _COUNTS_WITHOUT_MEMBER: Final = 4  # by then, the other end has counted its links too: that takes up to 8 s
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    reports = dict(measured_members(facts))
-    unexplained = {node: _unexplained(facts, node, report) for node, report in reports.items()}
+def _find(context: RuleContext) -> Iterator[Finding]:
+    reports = dict(measured_members(context))
+    unexplained = {node: _count_unexplained_links(context, node, report) for node, report in reports.items()}
     missing = {node: count for node, count in unexplained.items() if count > 0}
-    peers = sum(member.is_started for member in facts.state.members.values()) - 1
+    peers = sum(member.is_started for member in context.state.members.values()) - 1
 
     for node, count in missing.items():
-        nodes = _ends(facts, missing, peers)
+        nodes = _ends(context, missing, peers)
         report = reports[node]
         low_counts = streak(report, lambda measurement: measurement.links is not None and measurement.links < peers)
         min_counts = _COUNTS if nodes else _COUNTS_WITHOUT_MEMBER
-        if len(low_counts) >= min_counts or facts.recent(cause="broken_link"):
+        if len(low_counts) >= min_counts or context.recent(cause="broken_link"):
             text = f"{node} has no connection to {plural(count, 'running member')}."
             since_ns = report.measurements[-1].links_since_ns
             yield Finding(nodes=nodes, text=text, evidence=report.measured, since_ns=since_ns)
 
 
-def _ends(facts: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
+def _ends(context: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
     """Return the member that all missing links have in common, or both ends of a single broken link.
 
     This has to be inferred, because link counts do not identify the peer.
     """
-    earlier_ends = tuple(node for node in missing if facts.recent(node, "broken_link", STABLE_NS))
+    earlier_ends = tuple(node for node in missing if context.recent(node, "broken_link", STABLE_NS))
     if earlier_ends:
         return earlier_ends
-    if facts.leadership.leader is None or _disturbed(facts):
+    if context.leadership.leader is None or _recently_faulty(context):
         return ()
 
     common_ends = tuple(node for node, count in missing.items() if count > 1)
     if common_ends:
         return common_ends
     if peers > 2 and len(missing) == peers:  # all members but one are missing a link
-        return tuple(node for node, member in facts.state.members.items() if member.is_started and node not in missing)
+        return tuple(
+            node for node, member in context.state.members.items() if member.is_started and node not in missing
+        )
 
     # A cut link is not intermittent, and a follower that is cut off from its leader counts as partitioned.
-    if len(missing) != 2 or facts.leadership.leader in missing:
+    if len(missing) != 2 or context.leadership.leader in missing:
         return ()
-    steps = (step for node in facts.members for step in pairwise(facts.evidence.measurements(node)))
+    steps = (step for node in context.members for step in pairwise(context.evidence.measurements(node)))
     has_returned = any(before.links is not None and before.links < (after.links or 0) for before, after in steps)
-    if has_returned or facts.writes.writes in (Writes.SLOW, Writes.STOPPED):
+    if has_returned or context.writes.writes in (Writes.SLOW, Writes.STOPPED):
         return ()
     return tuple(missing)
 
 
-def _disturbed(facts: RuleContext) -> set[str]:
+def _recently_faulty(context: RuleContext) -> set[str]:
     """Return the members that were recently lost or showed symptoms of packet loss.
 
     A full link count does not confirm their recovery, since delayed heartbeats on one link can mask a missing link.
     """
-    recent_spans = (span for span in facts.state.recent_findings if span.last_ns > facts.now_ns - _RECONNECT_NS)
+    recent_spans = (span for span in context.state.recent_findings if span.last_ns > context.now_ns - _RECONNECT_NS)
     nodes = {span.node for span in recent_spans if span.is_lost or span.cause == "packet_loss"}
-    return nodes | {node for node in facts.members if dropouts_ns(facts, node)}
+    return nodes | {node for node in context.members if dropouts_ns(context, node)}
 
 
-def _unexplained(facts: RuleContext, node: str, report: MemberReport) -> int:
+def _count_unexplained_links(context: RuleContext, node: str, report: MemberReport) -> int:
     """Return the number of a member's missing links that are not explained by other faults on its peers."""
-    evidence = facts.evidence
+    evidence = context.evidence
     last = report.measurements[-1]
     if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
         return 0
 
     settled_ns = last.links_since_ns - _FIRST_LINK_NS
-    sound_members = set()
+    healthy_members = set()
     for member, observer in evidence.valid_observers.items():
         has_reported = observer.report.reported_ns > report.measurements[-2].at_ns
         start = observer.report.started_ns
         is_settled = start is None or start.value <= settled_ns
         if evidence.is_running(member, last.links_since_ns) and has_reported and is_settled:
-            is_cut_off = facts.leadership.exists and evidence.has_no_leader(member)
-            if not facts.members[member].is_lost and not is_cut_off:
-                sound_members.add(member)
-    sound_members -= _disturbed(facts)
+            is_cut_off = context.leadership.exists and evidence.has_no_leader(member)
+            if not context.members[member].is_lost and not is_cut_off:
+                healthy_members.add(member)
+    healthy_members -= _recently_faulty(context)
 
-    if node not in sound_members:
+    if node not in healthy_members:
         return 0
-    return evidence.missing_links(node) - (len(facts.members) - len(sound_members))
+    return evidence.missing_links(node) - (len(context.members) - len(healthy_members))
 
 
-def _counts_links(facts: RuleContext, node: str) -> bool:
+def _has_all_links(context: RuleContext, node: str) -> bool:
     """Return whether the member's link count is known and accounts for every peer that is not lost."""
-    if not is_measured(facts, node) or facts.evidence.measurements(node)[-1].links is None:
+    if not is_measured(context, node) or context.evidence.measurements(node)[-1].links is None:
         return False
-    return facts.evidence.missing_links(node) <= sum(member.is_lost for member in facts.members.values())
+    return context.evidence.missing_links(node) <= sum(member.is_lost for member in context.members.values())
 
 
 RULE = Rule(
@@ -158,7 +160,7 @@ RULE = Rule(
             is_low_bad=True,
         ),
     ),
-    can_see=_counts_links,
+    can_see=_has_all_links,
     disturbs=True,
     is_about_network=True,
     explains=DELAYS,

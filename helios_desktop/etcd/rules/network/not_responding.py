@@ -3,16 +3,16 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.lost_members import loss_finding, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
 from helios_desktop.core.model.health import Finding
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(facts):
-        reports = member.id in facts.evidence.valid_observers or facts.evidence.measurements(member.id)
-        if facts.evidence.capabilities.reports_measurements and reports and member.reason is not None:
-            yield loss(member, member.reason.text)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for member in lost_members(context):
+        reports = member.id in context.evidence.valid_observers or context.evidence.measurements(member.id)
+        if context.evidence.capabilities.reports_measurements and reports and member.reason is not None:
+            yield loss_finding(member, member.reason.text)
 
 
 RULE = Rule(

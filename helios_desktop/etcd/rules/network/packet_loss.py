@@ -11,32 +11,32 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network import packet_loss
 from helios_desktop.core.cluster.rules.network.blame import blame
-from helios_desktop.core.cluster.rules.rule import has_round_trips, takes_part
+from helios_desktop.core.cluster.rules.rule import has_round_trips, is_participating
 from helios_desktop.core.model.health import Finding
-from helios_desktop.etcd.rules.metrics import blocked_sending, covers, measured_members, start_ns, streak
+from helios_desktop.etcd.rules.metrics import blocked_sending, is_sustained, measured_members, start_ns, streak
 from helios_protocol.timestamps import NS
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if (leader := facts.leadership.leader) is not None:
-        yield from _missing_entries(facts, leader)
-    yield from packet_loss.RULE.condition(facts)
-    for node, report in measured_members(facts):
-        if covers(facts, blocked := blocked_sending(facts, node, report)):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if (leader := context.leadership.leader) is not None:
+        yield from _missing_entries(context, leader)
+    yield from packet_loss.RULE.condition(context)
+    for node, report in measured_members(context):
+        if is_sustained(context, blocked := blocked_sending(context, node, report)):
             text = f"{node} gets the messages of its peers, but its own do not arrive."
             yield Finding(
                 nodes=(node,), text=text, evidence=report.measured, since_ns=start_ns(blocked), is_probable=True
             )
 
 
-def _missing_entries(facts: RuleContext, leader: str) -> Iterator[Finding]:
-    leader_status = facts.evidence.status(leader)
-    reports = dict(measured_members(facts))
+def _missing_entries(context: RuleContext, leader: str) -> Iterator[Finding]:
+    leader_status = context.evidence.status(leader)
+    reports = dict(measured_members(context))
     do_writes_wait = any(report.measurements[-1].pending for report in reports.values())
     findings = {}
     is_good = {}
     for node, report in reports.items():
-        status = facts.evidence.status(node)
+        status = context.evidence.status(node)
         if node == leader or leader_status is None or status is None:
             continue
         if status.leader != leader or status.term != leader_status.term:
@@ -47,25 +47,25 @@ def _missing_entries(facts: RuleContext, leader: str) -> Iterator[Finding]:
         )
         is_good[node] = bool(report.measurements[-1].syncs)
         is_behind = (leader_status.commit_index or 0) > (status.commit_index or 0)
-        if not covers(facts, without_syncs) or not (do_writes_wait or is_behind):
+        if not is_sustained(context, without_syncs) or not (do_writes_wait or is_behind):
             continue
 
         # The entry must have had time to arrive.
         since_ns = start_ns(without_syncs) - NS // 2
         until_ns = without_syncs[-1].at_ns - NS
-        syncs = (measurement for measurement in facts.evidence.measurements(leader) if measurement.syncs)
+        syncs = (measurement for measurement in context.evidence.measurements(leader) if measurement.syncs)
         leader_syncs = [sync for sync in syncs if since_ns <= (sync.since_ns or 0) and sync.at_ns <= until_ns]
         if leader_syncs:
             text = f"{node} responds to {leader}, but gets none of its entries."
             findings[node] = Finding(
                 text=text, evidence=report.measured, since_ns=start_ns(leader_syncs), is_probable=True
             )
-    return blame(facts, "packet_loss", findings, is_good)
+    return blame(context, "packet_loss", findings, is_good)
 
 
-def _has_traffic(facts: RuleContext, node: str) -> bool:
-    has_synced = any(measurement.syncs for measurement in facts.evidence.measurements(node)[-2:])
-    return (has_synced and takes_part(facts, node)) or has_round_trips(facts, node)
+def _has_traffic(context: RuleContext, node: str) -> bool:
+    has_synced = any(measurement.syncs for measurement in context.evidence.measurements(node)[-2:])
+    return (has_synced and is_participating(context, node)) or has_round_trips(context, node)
 
 
 RULE = dataclasses.replace(

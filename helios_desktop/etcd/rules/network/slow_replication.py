@@ -13,7 +13,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.symptoms import (
-    BEYOND_DISTANCE_MS,
+    MAX_GEOGRAPHIC_RTT_MS,
     is_behind,
     is_starved,
     slow_wait_s,
@@ -21,7 +21,7 @@ from helios_desktop.core.cluster.health.symptoms import (
 )
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network import slow_replication
-from helios_desktop.core.cluster.rules.rule import has_round_trips, takes_part
+from helios_desktop.core.cluster.rules.rule import has_round_trips, is_participating
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import PeerRoundTrip, Sourced
@@ -38,56 +38,58 @@ _OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreach
 _FAST_SYNC_MS: Final = 50.0  # heuristic: a tenth of the slow write threshold
 
 
-def _find(facts: RuleContext) -> list[Finding]:
-    return [*slow_replication.RULE.condition(facts), *_slow_probes(facts), *_waiting_writes(facts)]
+def _find(context: RuleContext) -> list[Finding]:
+    return [*slow_replication.RULE.condition(context), *_slow_probes(context), *_waiting_writes(context)]
 
 
-def _slow_probes(facts: RuleContext) -> Iterator[Finding]:
+def _slow_probes(context: RuleContext) -> Iterator[Finding]:
     """Return findings for links whose probes show high round-trip times.
 
     Both ends must agree, because the peers of a paused process measure long round trips while it measures none.
     """
     slow_links = {}
-    for ends in combinations(sorted(facts.members), 2):
-        there = _long_probe(facts, *ends)
-        back = _long_probe(facts, *reversed(ends)) if there else None
+    for ends in combinations(sorted(context.members), 2):
+        there = _long_probe(context, *ends)
+        back = _long_probe(context, *reversed(ends)) if there else None
         if there is None or back is None:
             continue
         ms = min(there.value.ms, back.value.ms)
         usual_ms = min(there.value.usual_ms, back.value.usual_ms)
-        if ms >= min(BEYOND_DISTANCE_MS, _TIMES_USUAL * usual_ms):
+        if ms >= min(MAX_GEOGRAPHIC_RTT_MS, _TIMES_USUAL * usual_ms):
             slow_links[ends] = slow_replication.slow_link(*ends, ms, there.observation)
 
-    common_ends = tuple(node for node in sorted_names(facts.members) if all(node in ends for ends in slow_links))
+    common_ends = tuple(node for node in sorted_names(context.members) if all(node in ends for ends in slow_links))
     # Followers only exchange messages during elections.
-    level = Health.DEGRADED if any(facts.leadership.leader in (None, *ends) for ends in slow_links) else Health.HEALTHY
+    level = (
+        Health.DEGRADED if any(context.leadership.leader in (None, *ends) for ends in slow_links) else Health.HEALTHY
+    )
     return (
         replace(finding, nodes=common_ends, level=level, lingers_ns=_PROBE_NS // 2) for finding in slow_links.values()
     )
 
 
-def _probes(facts: RuleContext, node: str) -> dict[str, Sourced[PeerRoundTrip]]:
+def _probes(context: RuleContext, node: str) -> dict[str, Sourced[PeerRoundTrip]]:
     """Return a reachable member's current round-trip times, by peer ID."""
-    observer = facts.evidence.observers.get(node)
-    known = observer.report.round_trips if observer is not None and takes_part(facts, node) else {}
-    return {peer: probe for peer, probe in known.items() if facts.now_ns - probe.at_ns <= 1.5 * _PROBE_NS}
+    observer = context.evidence.observers.get(node)
+    known = observer.report.round_trips if observer is not None and is_participating(context, node) else {}
+    return {peer: probe for peer, probe in known.items() if context.now_ns - probe.at_ns <= 1.5 * _PROBE_NS}
 
 
-def _long_probe(facts: RuleContext, node: str, peer: str) -> Sourced[PeerRoundTrip] | None:
-    probe = _probes(facts, node).get(facts.state.members[peer].member_id)
+def _long_probe(context: RuleContext, node: str, peer: str) -> Sourced[PeerRoundTrip] | None:
+    probe = _probes(context, node).get(context.state.members[peer].member_id)
     if probe is None or min(probe.value.ms, probe.value.before_ms) < _LONG_MS:
         return None
-    is_explained = any(facts.recent(node, cause, 4 * _PROBE_NS) for cause in _OTHER_CAUSES)
+    is_explained = any(context.recent(node, cause, 4 * _PROBE_NS) for cause in _OTHER_CAUSES)
     return None if is_explained or probe.value.ms < _FADING * probe.value.before_ms else probe
 
 
-def _waiting_writes(facts: RuleContext) -> Iterator[Finding]:
+def _waiting_writes(context: RuleContext) -> Iterator[Finding]:
     """Yield a cluster-wide finding if writes are slow and only the network can explain it.
 
     A write waits for the disks, the apply queue and a round trip, so this works by ruling out the first two.
     """
-    evidence = facts.evidence
-    nodes = facts.writes.troubled
+    evidence = context.evidence
+    nodes = context.writes.troubled
     if len(nodes) < max(2, evidence.quorum):
         return
     wait_s = waiting_s(evidence, nodes)
@@ -97,7 +99,7 @@ def _waiting_writes(facts: RuleContext) -> Iterator[Finding]:
     measurements = (measurement for node in nodes for measurement in evidence.measurements(node)[-3:])
     if max(measurement.sync_ms or 0 for measurement in measurements) >= _FAST_SYNC_MS:
         return
-    if any(facts.recent(node) or is_behind(evidence, node) or is_starved(evidence, node) for node in facts.members):
+    if any(context.recent(node) or is_behind(evidence, node) or is_starved(evidence, node) for node in context.members):
         return
 
     wait = latency_text(two_digits(1000 * wait_s))
@@ -109,5 +111,5 @@ RULE = dataclasses.replace(
     slow_replication.RULE,
     condition=_find,
     reads="the round trips that members measure to their peers, the writes that wait, and the log syncs",
-    can_see=lambda facts, node: has_round_trips(facts, node) or bool(_probes(facts, node)),
+    can_see=lambda context, node: has_round_trips(context, node) or bool(_probes(context, node)),
 )

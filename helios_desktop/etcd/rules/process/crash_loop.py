@@ -17,11 +17,11 @@ _IN_TURN_RESTARTS: Final = 2
 """Restart threshold when several members restart in turn. A rolling restart only causes one per member."""
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    series = (crash_loop.recent_restarts(facts, node) for node in facts.members)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    series = (crash_loop.recent_restarts(context, node) for node in context.members)
     repeats = [restarts[-1] for restarts in series if len(restarts) >= _IN_TURN_RESTARTS]
     is_in_turn = any(earlier.at_ns < later.after_ns for earlier in repeats for later in repeats)
-    return crash_loop.find_loops(facts, _IN_TURN_RESTARTS if is_in_turn else CRASH_LOOP_RESTARTS)
+    return crash_loop.find_loops(context, _IN_TURN_RESTARTS if is_in_turn else CRASH_LOOP_RESTARTS)
 
 
 RULE = dataclasses.replace(crash_loop.RULE, condition=_find)

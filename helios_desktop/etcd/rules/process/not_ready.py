@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.lost_members import loss_finding, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
@@ -15,24 +15,24 @@ _START_NS: Final = 15 * NS
 """Assumed maximum duration of a normal startup."""
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
+def _find(context: RuleContext) -> Iterator[Finding]:
     # No member can finish starting up without a leader.
-    if facts.leadership.exists:
-        for member in lost_members(facts):
-            observer = facts.evidence.observers.get(member.id)
+    if context.leadership.exists:
+        for member in lost_members(context):
+            observer = context.evidence.observers.get(member.id)
             if (
                 observer is None
                 or observer.connection.changed is None
                 or observer.connection.cause is not Cause.NO_RESPONSE
             ):
                 continue
-            stop = facts.during_loss(member.id, "stopped")
+            stop = context.during_loss(member.id, "stopped")
             silent_ns = observer.connection.changed.received_ns
             # After a long downtime, treat a slow startup as part of that downtime.
-            is_late = stop is not None and facts.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
-            if is_late or facts.recent(member.id, "not_ready"):
+            is_late = stop is not None and context.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
+            if is_late or context.recent(member.id, "not_ready"):
                 text = f"{member.id} no longer refuses connections, but does not respond."
-                yield loss(
+                yield loss_finding(
                     member, text, is_probable=True, clue=Clue(kind="not_ready", message=observer.connection.changed)
                 )
 

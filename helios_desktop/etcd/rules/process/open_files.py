@@ -40,12 +40,12 @@ def _percent(report: MemberReport) -> float | None:
     )
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    are_all_full = all(report.measurements[-1].is_at_file_limit for _node, report in measured_members(facts))
-    for node, report in measured_members(facts):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    are_all_full = all(report.measurements[-1].is_at_file_limit for _node, report in measured_members(context))
+    for node, report in measured_members(context):
         latest = report.measurements[-1]
         percent = _percent(report) or 0
-        min_percent = _FAR_PERCENT if facts.recent(node, "open_files") else _NEAR_PERCENT
+        min_percent = _FAR_PERCENT if context.recent(node, "open_files") else _NEAR_PERCENT
         if text := limit_text(node, latest):
             level = Health.DEGRADED
             detail = "new clients have to wait"
@@ -69,9 +69,9 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         )
 
 
-def _counts_files(facts: RuleContext, node: str) -> bool:
+def _counts_files(context: RuleContext, node: str) -> bool:
     """Return whether the member reports its open file count, which requires a free file descriptor."""
-    measurements = facts.evidence.measurements(node)
+    measurements = context.evidence.measurements(node)
     return bool(measurements) and measurements[-1].open_files is not None
 
 

@@ -15,10 +15,12 @@ from helios_desktop.etcd.rules import procedures
 from helios_desktop.etcd.rules.metrics import measured_members, start_ns
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, report in measured_members(facts):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, report in measured_members(context):
         # CPU starvation does not explain missing links.
-        if is_starved(facts.evidence, node) and not (facts.members[node].is_lost and facts.evidence.is_cut_off(node)):
+        if is_starved(context.evidence, node) and not (
+            context.members[node].is_lost and context.evidence.is_cut_off(node)
+        ):
             recent = report.measurements[-3:]
             delay_ms = two_digits(max(measurement.delay_ms for measurement in recent))
             yield Finding(

@@ -9,8 +9,8 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.etcd.rules.metrics import measured_members, start_ns, streak
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, report in measured_members(facts):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, report in measured_members(context):
         if (last := report.measurements[-1]).is_defragmenting:
             yield Finding(
                 nodes=(node,),

@@ -3,35 +3,35 @@
 from collections.abc import Iterator, Sequence
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
-from helios_desktop.core.cluster.rules.statuses import unchanged
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_participating
+from helios_desktop.core.cluster.rules.statuses import trailing_run
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.member_report import Measurement, MemberReport, Role
 from helios_desktop.etcd.rules.metrics import (
-    STANDS_NS,
+    MIN_STALL_NS,
     blocked_sending,
-    covers,
+    is_sustained,
     measured_members,
     per_second,
-    standstill,
+    stalled_measurements,
     start_ns,
 )
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if facts.recent(cause="packet_loss") is not None:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if context.recent(cause="packet_loss") is not None:
         return  # blocked connections cause the same symptoms
-    for node, report in measured_members(facts):
-        still = _standstill_in_term(facts, report)
-        is_seen = len(still) > 1 and covers(facts, still)  # a single measurement may span a process freeze
-        is_network = is_seen and (facts.evidence.is_cut_off(node) or blocked_sending(facts, node, report))
-        if is_seen and _has_work(facts, node, report, still) and not is_network:
+    for node, report in measured_members(context):
+        stalled = _stalled_in_term(context, report)
+        is_seen = len(stalled) > 1 and is_sustained(context, stalled)  # a single measurement may span a process freeze
+        is_network = is_seen and (context.evidence.is_cut_off(node) or blocked_sending(context, node, report))
+        if is_seen and _has_work(context, node, report, stalled) and not is_network:
             yield Finding(
                 nodes=(node,),
                 text=f"{node} is running and not idle, but is writing nothing to its disk.",
                 evidence=report.measured,
-                since_ns=start_ns(still),
+                since_ns=start_ns(stalled),
                 is_probable=True,
                 clues=(
                     Clue(
@@ -44,40 +44,40 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             )
 
 
-def _standstill_in_term(facts: RuleContext, report: MemberReport) -> list[Measurement]:
+def _stalled_in_term(context: RuleContext, report: MemberReport) -> list[Measurement]:
     """Return the stalled measurements since the last term or role change, to exclude time spent without a leader."""
     since_ns = max((reported.at_ns for reported in (report.term, report.role) if reported is not None), default=0)
-    return [measurement for measurement in standstill(facts, report) if measurement.at_ns > since_ns]
+    return [measurement for measurement in stalled_measurements(context, report) if measurement.at_ns > since_ns]
 
 
-def _has_work(facts: RuleContext, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
+def _has_work(context: RuleContext, node: str, report: MemberReport, stalled: Sequence[Measurement]) -> bool:
     if not report.statuses:
         # Status requests may have timed out from the start. Writes only stay pending this long if there is a leader.
-        return report.timed_out is not None and all(measurement.pending for measurement in still)
+        return report.timed_out is not None and all(measurement.pending for measurement in stalled)
     if report.statuses[-1].has_leader is False:
         return False
-    if len(facts.members) == 1:
-        since_ns = unchanged(report, lambda status: status.applied_index)[0].at_ns
-        return still[-1].at_ns - since_ns >= facts.evidence.paced(STANDS_NS)
+    if len(context.members) == 1:
+        since_ns = trailing_run(report, lambda status: status.applied_index)[0].at_ns
+        return stalled[-1].at_ns - since_ns >= context.evidence.scale_duration(MIN_STALL_NS)
 
     if report.has_role(Role.LEADER):
         return True
-    contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid_observers else ()
-    if any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
+    contacts = context.evidence.contacts(node).values() if node in context.evidence.valid_observers else ()
+    if any((contact.contact_ns or 0) >= start_ns(stalled[-1:]) for contact in contacts):
         return True
 
     # A follower holds writes for a lost leader until its election timeout, which involves no disk activity.
-    leader_reports = (other for name, other in measured_members(facts) if name == report.statuses[-1].leader)
-    is_leader_still = any(covers(facts, standstill(facts, other)) for other in leader_reports)
-    has_writes = any(measurement.pending or measurement.failed for measurement in still)
-    return is_leader_still and has_writes
+    leader_reports = (other for name, other in measured_members(context) if name == report.statuses[-1].leader)
+    is_leader_stalled = any(is_sustained(context, stalled_measurements(context, other)) for other in leader_reports)
+    has_writes = any(measurement.pending or measurement.failed for measurement in stalled)
+    return is_leader_stalled and has_writes
 
 
-def _works(facts: RuleContext, node: str) -> bool:
+def _has_resumed(context: RuleContext, node: str) -> bool:
     """Return whether the member has resumed syncing or sending. A hung disk looks idle once clients give up."""
-    if not takes_part(facts, node):
+    if not is_participating(context, node):
         return False
-    return any(measurement.syncs or measurement.sent_bytes for measurement in facts.evidence.measurements(node)[-2:])
+    return any(measurement.syncs or measurement.sent_bytes for measurement in context.evidence.measurements(node)[-2:])
 
 
 RULE = Rule(
@@ -116,7 +116,7 @@ RULE = Rule(
             is_low_bad=True,
         ),
     ),
-    can_see=_works,
+    can_see=_has_resumed,
     disturbs=True,
     explains=STALLS,
 )

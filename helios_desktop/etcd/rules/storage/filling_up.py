@@ -11,13 +11,13 @@ from helios_desktop.etcd.rules.storage.space import (
     CHECK_SIZES,
     COUNT_KEYS,
     FREE_SPACE,
-    find_lack_of_space,
+    find_space_shortage,
     remedies,
 )
 
 RULE = Rule(
     name="filling_up",
-    condition=partial(find_lack_of_space, rule="filling_up"),
+    condition=partial(find_space_shortage, rule="filling_up"),
     scope=Scope.CONDITION,
     topic="space",
     rank=63,

@@ -35,13 +35,13 @@ def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
     return compaction
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, report in measured_members(facts):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, report in measured_members(context):
         during = _compaction(report.measurements)
-        if not during or facts.members[node].is_lost:
+        if not during or context.members[node].is_lost:
             continue
         since_ns = start_ns(during)
-        others = filter(None, (facts.recent(node, cause) for cause in _SLOW_ANYWAY))
+        others = filter(None, (context.recent(node, cause) for cause in _SLOW_ANYWAY))
         # Steps are also slow if the member was already overloaded, or if the disk is slow even for log syncs.
         if any(other.since_ns < since_ns - _BEFORE_NS for other in others):
             continue
@@ -66,7 +66,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         elif (
             len(during) > 1
             and not any(measurement.compaction_steps for measurement in during[-2:])
-            and _waits(facts, node, report)
+            and _waits(context, node, report)
         ):
             text = f"A compaction runs on {node}, and {count_text(during[-1].pending, 'write')} wait."
         else:
@@ -82,8 +82,8 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         )
 
 
-def _waits(facts: RuleContext, node: str, report: MemberReport) -> bool:
-    return is_behind(facts.evidence, node) and not report.measurements[-1].is_defragmenting
+def _waits(context: RuleContext, node: str, report: MemberReport) -> bool:
+    return is_behind(context.evidence, node) and not report.measurements[-1].is_defragmenting
 
 
 def _blocked_percent(report: MemberReport) -> float | None:

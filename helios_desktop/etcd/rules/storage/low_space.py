@@ -8,7 +8,7 @@ from functools import partial
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Scope, Step, is_measured
 from helios_desktop.core.model.member_report import MemberReport
 from helios_desktop.etcd.rules.metrics import NEARLY_FULL, quota_share
-from helios_desktop.etcd.rules.storage.space import FREE_SPACE, find_lack_of_space, remedies
+from helios_desktop.etcd.rules.storage.space import FREE_SPACE, find_space_shortage, remedies
 
 
 def _percent(report: MemberReport) -> float | None:
@@ -18,7 +18,7 @@ def _percent(report: MemberReport) -> float | None:
 
 RULE = Rule(
     name="low_space",
-    condition=partial(find_lack_of_space, rule="low_space"),
+    condition=partial(find_space_shortage, rule="low_space"),
     reads="the size of each database, its growth, and its quota",
     scope=Scope.CONDITION,
     topic="space",

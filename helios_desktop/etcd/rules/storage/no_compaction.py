@@ -14,7 +14,7 @@ from helios_desktop.etcd.rules.storage.space import (
     COMPACT_REGULARLY,
     HISTORY,
     REMEDIES,
-    find_lack_of_space,
+    find_space_shortage,
 )
 
 
@@ -27,7 +27,7 @@ def _history(report: MemberReport) -> int | None:
 RULE = replace(
     key_flood.RULE,
     name="no_compaction",
-    condition=partial(find_lack_of_space, rule="no_compaction"),
+    condition=partial(find_space_shortage, rule="no_compaction"),
     label="Not compacted",
     active="history that is not compacted is {probably}filling the database",
     resolved="history that was not compacted was {probably}filling the database{duration} ({detail})",

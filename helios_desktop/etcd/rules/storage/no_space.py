@@ -28,12 +28,12 @@ _DISARM: Final = Step(
 )
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    alarm = find_alarm(facts, "no_space")
+def _find(context: RuleContext) -> Iterator[Finding]:
+    alarm = find_alarm(context, "no_space")
     if alarm is None:
         return
 
-    shares = quota_shares(facts)
+    shares = quota_shares(context)
     fullest = max(shares, key=shares.__getitem__, default=None)
     detail = "space alarm"
     text = f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
@@ -43,7 +43,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         percent = float(round(100 * shares[fullest]))
         detail = "full database"
         text = f"The database of {fullest} is full: it has reached its quota."
-        report = facts.evidence.observers[fullest].report
+        report = context.evidence.observers[fullest].report
         content = find_content(report)
         reasons = content_clues("no_space", content, report)
         if content is not None and not content.is_probable:

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.symptoms import HICCUP_MS, STARVED_MS, is_starved
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_participating
 from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
@@ -30,16 +30,16 @@ _IN_A_ROW: Final = 3
 """Number of consecutive slow measurements required. A one-second spike can span two."""
 _MOST_MEASUREMENTS: Final = 12
 """Number of the 16 retained measurements that must have a slow p99. A spike every 10 s affects at most 8."""
-_LASTS_NS: Final = 8 * NS
+_RECOVERY_NS: Final = 8 * NS
 """Period of fast writes after which the finding clears. Prevents flapping."""
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, report in measured_members(facts):
-        if not is_starved(facts.evidence, node):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, report in measured_members(context):
+        if not is_starved(context.evidence, node):
             names = dict.fromkeys(writes.name for measurement in report.measurements for writes in measurement.writes)
             for name in names:
-                if finding := _slow_writes(facts, node, report, name):
+                if finding := _slow_writes(context, node, report, name):
                     yield finding
                     break
 
@@ -62,7 +62,7 @@ def _last_slow_period(samples: list[tuple[Measurement, DiskWrites]]) -> list[tup
     return max(periods, key=lambda period: period[-1][0].at_ns, default=[])
 
 
-def _slow_writes(facts: RuleContext, node: str, report: MemberReport, name: str) -> Finding | None:
+def _slow_writes(context: RuleContext, node: str, report: MemberReport, name: str) -> Finding | None:
     samples = [
         (measurement, writes)
         for measurement in report.measurements
@@ -72,8 +72,8 @@ def _slow_writes(facts: RuleContext, node: str, report: MemberReport, name: str)
     slow = _last_slow_period(samples)
     if not slow:
         return None
-    lasts_ns = _LASTS_NS if facts.recent(node, "slow_disk") else 0
-    if samples[-1][0].at_ns - slow[-1][0].at_ns > lasts_ns:
+    recovery_ns = _RECOVERY_NS if context.recent(node, "slow_disk") else 0
+    if samples[-1][0].at_ns - slow[-1][0].at_ns > recovery_ns:
         return None
 
     count = sum(writes.slow for _measurement, writes in samples)
@@ -124,7 +124,7 @@ def _slow_writes(facts: RuleContext, node: str, report: MemberReport, name: str)
         value=p99_ms,
         clues=tuple(clues),
         # The rule keeps firing until the next measurement, but the fault ended with the last slow one.
-        lingers_ns=max(_LASTS_NS, facts.now_ns + NS - slow[-1][0].at_ns),
+        lingers_ns=max(_RECOVERY_NS, context.now_ns + NS - slow[-1][0].at_ns),
     )
 
 
@@ -132,10 +132,10 @@ def _p99_ms(writes: DiskWrites) -> float:
     return writes.stats.max_value_ms if writes.stats.p99_value_ms is None else writes.stats.p99_value_ms
 
 
-def _has_written_fast(facts: RuleContext, node: str) -> bool:
-    measurements = facts.evidence.measurements(node)
+def _has_written_fast(context: RuleContext, node: str) -> bool:
+    measurements = context.evidence.measurements(node)
     is_fast = any(not _is_slow(measurement, writes) for measurement in measurements for writes in measurement.writes)
-    return takes_part(facts, node) and is_fast
+    return is_participating(context, node) and is_fast
 
 
 def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
@@ -200,7 +200,7 @@ RULE = Rule(
     ),
     can_see=_has_written_fast,
     disturbs=True,
-    lingers_ns=_LASTS_NS,
+    lingers_ns=_RECOVERY_NS,
     is_slowness=True,
     explains=STALLS,
 )

@@ -94,15 +94,15 @@ class _Forecast(NamedTuple):
     left_ns: int
 
 
-def quota_shares(facts: RuleContext) -> dict[str, float]:
+def quota_shares(context: RuleContext) -> dict[str, float]:
     """Return the fraction of its quota that each member uses, where known."""
-    shares = {node: quota_share(report) for node, report in measured_members(facts)}
+    shares = {node: quota_share(report) for node, report in measured_members(context)}
     return {node: share for node, share in shares.items() if share is not None}
 
 
-def fullest(facts: RuleContext) -> tuple[float, str]:
+def fullest(context: RuleContext) -> tuple[float, str]:
     """Return the highest quota usage as (fraction, member), or (0, "") if unknown."""
-    shares = ((share, node) for node, share in quota_shares(facts).items())
+    shares = ((share, node) for node, share in quota_shares(context).items())
     return max(shares, default=(0.0, ""))
 
 
@@ -121,7 +121,7 @@ def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _
     return _Forecast(growth, round(max(0, latest.quota_bytes - latest.used_bytes) / growth.per_ns))
 
 
-def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
+def _imminent_forecast(report: MemberReport, *, is_open: bool) -> _Forecast | None:
     """Return the forecast if the database will be full soon."""
     latest = report.measurements[-1]
     margin = 2 if is_open else 1
@@ -174,7 +174,7 @@ def forecast_text(report: MemberReport) -> str:
     """Format the forecast, such as `full in 3 h`, or return "" if the database is not growing steadily."""
     if not report.measurements:
         return ""
-    forecast = _threat(report, is_open=False) or _forecast(report, _LONG_NS)
+    forecast = _imminent_forecast(report, is_open=False) or _forecast(report, _LONG_NS)
     if forecast is None or forecast.left_ns >= _MAX_FORECAST_NS:
         return ""
     return _left_text(forecast.left_ns)
@@ -216,7 +216,7 @@ def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
     return None
 
 
-def _present_content(last: Usage) -> SpaceUse | None:
+def _current_content(last: Usage) -> SpaceUse | None:
     if last.keys is None or last.revision is None or last.compact_revision is None:
         return None
 
@@ -245,7 +245,7 @@ def find_content(report: MemberReport) -> SpaceUse | None:
     for usage in reversed(report.trend):
         if 0 < (usage.used_bytes or 0) <= used / 2:  # the data has doubled since then
             return _growth_content(usage, last)
-    return _present_content(last)
+    return _current_content(last)
 
 
 def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
@@ -255,21 +255,21 @@ def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> 
     return (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
 
 
-def find_lack_of_space(facts: RuleContext, rule: str) -> Iterator[Finding]:
+def find_space_shortage(context: RuleContext, rule: str) -> Iterator[Finding]:
     """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
-    share, node = fullest(facts)
-    open_cause = next((cause for cause in _CAUSES if facts.recent("", cause, STABLE_NS)), "")
+    share, node = fullest(context)
+    open_cause = next((cause for cause in _CAUSES if context.recent("", cause, STABLE_NS)), "")
     if not node or (open_cause in _ROOT_CAUSES and open_cause != rule):
         return
 
-    report = facts.evidence.observers[node].report
+    report = context.evidence.observers[node].report
     is_nearly_full = share >= (_ENOUGH_SPACE if open_cause else NEARLY_FULL)
-    threat = _threat(report, is_open=bool(open_cause))
+    threat = _imminent_forecast(report, is_open=bool(open_cause))
     if not (threat or is_nearly_full):
         return
     # Keep an existing finding, since a full database has not recovered. Do not open a new one during or just after the
     # alarm, because sizes may be stale after a repair.
-    if not open_cause and (find_alarm(facts, "no_space") or facts.recent(cause="no_space")):
+    if not open_cause and (find_alarm(context, "no_space") or context.recent(cause="no_space")):
         return
 
     content = find_content(report) if threat is None else _late_growth_content(report, threat.growth)
@@ -298,7 +298,7 @@ def find_lack_of_space(facts: RuleContext, rule: str) -> Iterator[Finding]:
         is_probable=content is not None and content.cause == rule and content.is_probable,
         detail=f"{sizes} on {node}",
         value=percent,
-        severity=Severity.CRITICAL if _is_urgent(facts, report) else None,
+        severity=Severity.CRITICAL if _is_urgent(context, report) else None,
         clues=(
             Clue(kind=rule, text=text, message=report.measured, value=percent),
             *content_clues(rule, content, report),
@@ -306,16 +306,16 @@ def find_lack_of_space(facts: RuleContext, rule: str) -> Iterator[Finding]:
     )
 
 
-def _is_urgent(facts: RuleContext, report: MemberReport) -> bool:
+def _is_urgent(context: RuleContext, report: MemberReport) -> bool:
     """Return whether the database has stayed almost full without a NOSPACE alarm, which raises its own alert."""
     latest = report.measurements[-1]
     earlier = [usage for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS]
     if not earlier:
         return False
 
-    lasting_bytes = min(earlier[-1].size_bytes or 0, latest.size_bytes or 0)
-    percent = round(100 * lasting_bytes / (latest.quota_bytes or 1))
-    return percent >= _URGENT_PERCENT and not find_alarm(facts, "no_space")
+    sustained_bytes = min(earlier[-1].size_bytes or 0, latest.size_bytes or 0)
+    percent = round(100 * sustained_bytes / (latest.quota_bytes or 1))
+    return percent >= _URGENT_PERCENT and not find_alarm(context, "no_space")
 
 
 def remedies(*last: Step) -> dict[str, Variant]:

@@ -14,16 +14,16 @@ from helios_protocol.timestamps import DAY_NS, NS, format_timestamp
 URGENT_DAYS: Final = 7  # heuristic: the renewal cannot wait for another week
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
+def _find(context: RuleContext) -> Iterator[Finding]:
     certificates = {
         node: observer.report.certificate
-        for node, observer in facts.evidence.observers.items()
-        if node in facts.members and observer.report.certificate is not None
+        for node, observer in context.evidence.observers.items()
+        if node in context.members and observer.report.certificate is not None
     }
     # Sort by expiry, because the first finding determines the message and severity.
     for node, certificate in sorted(certificates.items(), key=lambda item: (item[1].value.expires_s, item[0])):
         expires_ns = certificate.value.expires_s * NS
-        days = (expires_ns - facts.now_ns) // DAY_NS
+        days = (expires_ns - context.now_ns) // DAY_NS
         if days < EXPIRES_DAYS:
             remaining = age_text(days * DAY_NS) if days else "less than a day"
             yield Finding(
@@ -37,8 +37,8 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             )
 
 
-def _has_certificate(facts: RuleContext, node: str) -> bool:
-    observer = facts.evidence.valid_observers.get(node)
+def _has_certificate(context: RuleContext, node: str) -> bool:
+    observer = context.evidence.valid_observers.get(node)
     return observer is not None and observer.report.certificate is not None
 
 

@@ -8,12 +8,12 @@ from helios_desktop.core.model.health import Finding, Health
 from helios_protocol.timestamps import NS, format_timestamp
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    voters = facts.evidence.voters
-    reports = (observer.report for node, observer in facts.evidence.observers.items() if node in voters)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    voters = context.evidence.voters
+    reports = (observer.report for node, observer in context.evidence.observers.items() if node in voters)
     known = [report.certificate for report in reports if report.certificate is not None]
     last = max(known, key=lambda certificate: certificate.value.expires_s, default=None)
-    if last is not None and len(known) == len(voters) and (expired_ns := last.value.expires_s * NS) < facts.now_ns:
+    if last is not None and len(known) == len(voters) and (expired_ns := last.value.expires_s * NS) < context.now_ns:
         yield Finding(
             text=f"New clients cannot connect. The last certificate expired on {format_timestamp(expired_ns)[:10]}.",
             level=Health.CRITICAL,

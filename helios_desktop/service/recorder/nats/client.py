@@ -128,7 +128,7 @@ class NatsConnection:
     """A NATS connection that reconnects automatically and tracks the last error.
 
     Args:
-        access: Server addresses and credentials.
+        nats_config: Server addresses and credentials.
         allows_plain_text: Whether credentials may be sent to a remote host without TLS.
 
     Attributes:
@@ -136,8 +136,8 @@ class NatsConnection:
         error: The last failure, or None. The caller resets it after a success.
     """
 
-    def __init__(self, access: NatsConfig, *, allows_plain_text: bool) -> None:
-        self.access = access
+    def __init__(self, nats_config: NatsConfig, *, allows_plain_text: bool) -> None:
+        self.nats_config = nats_config
         self._allows_plain_text = allows_plain_text
         self.client = NatsClient(allows_plain_text=allows_plain_text)
         self.error: Exception | None = None
@@ -167,7 +167,7 @@ class NatsConnection:
             self.client = NatsClient(allows_plain_text=self._allows_plain_text)
         with cancellable():
             await self.client.connect(
-                list(self.access.servers),
+                list(self.nats_config.servers),
                 name="helios-gateway",
                 error_cb=self.on_error,
                 max_reconnect_attempts=-1,
@@ -175,9 +175,9 @@ class NatsConnection:
                 # Fail over from a hung server before the other recorders consider this one dead.
                 ping_interval=0.6,  # type: ignore[arg-type]  # nats-py also accepts a float
                 connect_timeout=1,
-                user=self.access.user or None,
-                password=self.access.password or None,
-                token=self.access.token or None,
+                user=self.nats_config.user or None,
+                password=self.nats_config.password or None,
+                token=self.nats_config.token or None,
             )
         self.error = None
 
@@ -206,7 +206,7 @@ class NatsConnection:
             is_alone: True if the recorder is running standalone. False if only JetStream has failed, so that alerts and
                 recordings cannot be stored.
         """
-        reason = Redactor(self.access.password, self.access.token).detail(error_text(error))
+        reason = Redactor(self.nats_config.password, self.nats_config.token).detail(error_text(error))
         if isinstance(error, PlainTextError):
             advice = "Use tls://, or set allows_plain_text = true for each cluster in profiles.toml."
         elif "authorization" in reason.lower():
@@ -214,7 +214,7 @@ class NatsConnection:
         else:
             advice = "Check that nats-server is running with JetStream, and has space."
         state = "is running standalone, without" if is_alone else "cannot store alerts and recordings in"
-        servers = ", ".join(self.access.servers)
+        servers = ", ".join(self.nats_config.servers)
         return f"This recorder {state} NATS at {servers} ({reason}). {advice} It rejoins automatically."
 
 

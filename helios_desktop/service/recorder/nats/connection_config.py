@@ -8,7 +8,7 @@ from helios_desktop.core.config.secrets import Secrets
 
 @dataclass(frozen=True)
 class NatsConfig:
-    """NATS server addresses and credentials, as returned by `find_access`.
+    """NATS server addresses and credentials, as returned by `resolve_nats_config`.
 
     Attributes:
         servers: URLs without a user, such as `nats://10.0.0.1:4222`.
@@ -31,7 +31,7 @@ class NatsConfig:
         return 3 if len(self.servers) >= 3 else 1
 
 
-async def find_access(servers: str, secrets: Secrets) -> NatsConfig:
+async def resolve_nats_config(servers: str, secrets: Secrets) -> NatsConfig:
     """Parse NATS server addresses and look up their credentials.
 
     Args:

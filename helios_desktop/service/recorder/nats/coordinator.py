@@ -30,7 +30,7 @@ from helios_desktop.service.recorder.nats.recordings import SharedRecordings
 from helios_desktop.service.recorder.nats.shared_cluster import SharedCluster
 from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, SharingError, pack, shared_name, unpack
 from helios_desktop.service.recorder.observed_cluster import read_alert_settings
-from helios_system.tasks import Tasks, keep_running, run_until_first_end
+from helios_system.tasks import Tasks, keep_running, run_until_first_completed
 
 RENEWAL_S: Final = 1.0
 EXPIRY_S: Final = 5.0
@@ -106,7 +106,7 @@ class Coordinator:
     recorder monitors all clusters.
 
     Args:
-        access: NATS server addresses and credentials.
+        nats_config: NATS server addresses and credentials.
         configs: All clusters that this recorder can monitor.
         settings: The file with the alert settings and the retention limits.
         address: The `HOST:PORT` on which this recorder listens. It is only used to make `name` unique.
@@ -118,13 +118,15 @@ class Coordinator:
         is_starting: Whether initial peer discovery is still in progress.
     """
 
-    def __init__(self, access: NatsConfig, configs: list[ClusterConfig], settings: SettingsFile, address: str) -> None:
+    def __init__(
+        self, nats_config: NatsConfig, configs: list[ClusterConfig], settings: SettingsFile, address: str
+    ) -> None:
         """Create the clusters. Nothing connects to NATS until `run` is called."""
         self.name = shared_name(f"{socket.gethostname()}-{_digest((address, str(journal_folder())))}")
         self.problem = ""
         self.is_starting = True
 
-        self._nats = NatsConnection(access, allows_plain_text=all(config.allows_plain_text for config in configs))
+        self._nats = NatsConnection(nats_config, allows_plain_text=all(config.allows_plain_text for config in configs))
         self._recorders = Bucket(self._nats, "helios_recorders", _KEY_TTL_S)
         self.alerts = Bucket(self._nats, "helios_alerts")
         self.recordings = SharedRecordings(self._nats)
@@ -158,8 +160,8 @@ class Coordinator:
         self._echo_s = time.monotonic()
         self._stored_s = self._echo_s
         try:
-            await run_until_first_end(
-                self._keep_divided(),
+            await run_until_first_completed(
+                self._keep_balanced(),
                 keep_running(self._stay_connected, "the connection to NATS"),
                 keep_running(self.recordings.run, "storing recordings in NATS"),
             )
@@ -185,7 +187,7 @@ class Coordinator:
 
     # Cluster assignment
 
-    async def _keep_divided(self) -> None:
+    async def _keep_balanced(self) -> None:
         for _step in range(_LISTENING_STEPS):
             await asyncio.sleep(RENEWAL_S / 10)
         self.is_starting = False
@@ -193,11 +195,11 @@ class Coordinator:
             cluster.forget()
         while True:
             self._peers.expire(time.monotonic())
-            self._divide()
+            self._rebalance()
             self._check_nats(time.monotonic())
             await asyncio.sleep(RENEWAL_S / 2)
 
-    def _divide(self) -> None:
+    def _rebalance(self) -> None:
         """Recompute the assignment and lease of each cluster affected by a change."""
         watched = {cluster.key: cluster.watch_quality() for cluster in self.active if cluster.is_mine}
         changed_keys = self._peers.changed
@@ -240,13 +242,13 @@ class Coordinator:
             await client.subscribe(self.alerts.subjects, cb=self._on_alerts)
             await client.subscribe(f"helios.{self.name}.overview.*", cb=self._send_overview)
             await client.subscribe(f"helios.{self.name}.recording.*", cb=self._store_recording)
-            await run_until_first_end(self._keep_renewed(), self._keep_buckets())
+            await run_until_first_completed(self._keep_renewed(), self._keep_buckets())
 
     async def _keep_renewed(self) -> None:
         revision = 0
         last_reconnects = None
         while not self._nats.client.is_closed:
-            began_s = time.monotonic()
+            started_s = time.monotonic()
             try:
                 old_revision = revision
                 revision = await self._recorders.put(self.name, pack(self._own), RENEWAL_S)
@@ -264,7 +266,7 @@ class Coordinator:
                     last_reconnects = reconnects
                     for cluster in self.active:
                         cluster.shared_alerts.invalidate()
-            await asyncio.sleep(began_s + RENEWAL_S - time.monotonic())
+            await asyncio.sleep(started_s + RENEWAL_S - time.monotonic())
 
     async def _keep_buckets(self) -> None:
         """Recreate missing buckets until cancelled. Runs separately from renewals because it can take seconds."""

@@ -29,7 +29,7 @@ from helios_system.tasks import error_name
 
 BUCKET: Final = "helios_recordings"
 HOUR_NS: Final = 3600 * NS
-KEPT_S: Final = 90 * 86_400.0
+RETENTION_S: Final = 90 * 86_400.0
 _TRANSFER_S: Final = 60.0
 _HOURS: Final = 24
 """Number of past hours to backfill if they are missing from NATS."""
@@ -39,7 +39,7 @@ _SLACK_NS: Final = 3 * NS
 """Longest pause that does not count as a gap. Monitors record a tick every second."""
 _SLOT_NS: Final = 10 * NS
 """Length of a time slot. A reachable cluster sends data at least once per slot."""
-_DAMAGE: Final = (BadObjectMetaError, *MALFORMED)
+_CORRUPTION_ERRORS: Final = (BadObjectMetaError, *MALFORMED)
 
 _log = logging.getLogger(__name__)
 
@@ -111,11 +111,11 @@ class SharedRecordings:
                 # The backlog after a restart can take hours to upload, and must not delay the hour that has just ended.
                 if self._nats.error is not None or time.time_ns() // HOUR_NS != current_hour:
                     break
-                began_s = time.monotonic()
+                started_s = time.monotonic()
                 is_due = hour >= current_hour - _HOURS and (hour < current_hour or cluster not in self._watched)
                 if not is_due or await self.store(cluster, journal, hour):
                     self._pending.discard((hour, cluster, journal))
-                await asyncio.sleep(4 * (time.monotonic() - began_s))  # leave most of the CPU time for the monitors
+                await asyncio.sleep(4 * (time.monotonic() - started_s))  # leave most of the CPU time for the monitors
 
     async def store(self, cluster: str, journal: Path, hour: int) -> bool:
         """Merge one hour of the journal into the recording in NATS. Failures are logged.
@@ -135,7 +135,7 @@ class SharedRecordings:
                 return True
             with tempfile.TemporaryDirectory() as folder:
                 stored = await self._download(cluster, hour, Path(folder), *within)
-                kept = _unless_missed(stored, own)
+                kept = _without_missed_slots(stored, own)
                 if all(_covers(kept, span.since_ns, span.until_ns) for span in own):
                     return True
                 joined = Path(folder, "joined.helios")
@@ -180,11 +180,11 @@ class SharedRecordings:
         try:
             bucket = await jetstream.object_store(BUCKET)
         except NotFoundError:
-            config = ObjectStoreConfig(ttl=KEPT_S, replicas=self._nats.access.replicas)
+            config = ObjectStoreConfig(ttl=RETENTION_S, replicas=self._nats.nats_config.replicas)
             bucket = await jetstream.create_object_store(BUCKET, config)
         try:
             await bucket.put(name, data)
-        except _DAMAGE:
+        except _CORRUPTION_ERRORS:
             # WORKAROUND(nats-py 2.17): `put` cannot replace an object with corrupt metadata.
             # Remove this when it can.
             subject = f"$O.{BUCKET}.M.{urlsafe_b64encode(name.encode()).decode()}"
@@ -209,7 +209,7 @@ class SharedRecordings:
                                 raise BadObjectMetaError
                     await in_thread(partial((folder / name).write_bytes, data))
                     return await in_thread(partial(_spans, folder / name, since_ns, until_ns))
-                except (*_DAMAGE, RecordingError) as error:
+                except (*_CORRUPTION_ERRORS, RecordingError) as error:
                     _log.error("NATS: the stored recording %s is damaged, and is ignored: %s", key, error_name(error))
         return []
 
@@ -263,7 +263,7 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
     return [_RecordedSpan(path, first_ns, last_ns + 1, slots) for first_ns, last_ns in bounds]
 
 
-def _unless_missed(spans: Sequence[_RecordedSpan], others: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
+def _without_missed_slots(spans: Sequence[_RecordedSpan], others: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
     """Return `spans` minus the slots in which only `others` received data.
 
     A recorder that is partitioned from the cluster keeps recording, so a span may contain no cluster data.
@@ -305,7 +305,7 @@ def _join(own: Sequence[_RecordedSpan], stored: Sequence[_RecordedSpan], target:
     paths = list[Path]()
     try:
         with tempfile.TemporaryDirectory() as folder:
-            for part in _choose([*_unless_missed(own, stored), *_unless_missed(stored, own)]):
+            for part in _choose([*_without_missed_slots(own, stored), *_without_missed_slots(stored, own)]):
                 with suppress(NothingRecordedError):
                     path = Path(folder, f"{len(paths)}.helios")
                     save(part.path, path, created_ns, since_ns=part.since_ns, until_ns=part.until_ns)

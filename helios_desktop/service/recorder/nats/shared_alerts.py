@@ -14,9 +14,9 @@ from helios_desktop.core.alerts.notification_log import (
     REPEAT_NS,
     NotificationLog,
     SentAlert,
-    ended,
-    merged,
+    merge_logs,
     with_delivery,
+    with_resolution,
 )
 from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, SharingError, pack, unpack
@@ -111,10 +111,12 @@ class SharedAlerts:
         except SharingError as error:
             _log.error("NATS: %s, and is replaced", error)
         else:
-            self._notifier.merge(other | outdated(self._notifier.shared_log, other) if self.is_loading else other)
+            self._notifier.merge(
+                other | outdated_entries(self._notifier.shared_log, other) if self.is_loading else other
+            )
             # Test for inclusion, not equality: recorders with different settings prune different entries, and would
             # overwrite each other forever.
-            if merged(other, _possible(self._notifier.shared_log)) == other:
+            if merge_logs(other, _valid_entries(self._notifier.shared_log)) == other:
                 return True
         self._stored = None
         return False
@@ -134,7 +136,7 @@ class SharedAlerts:
                 self._stored = notifier.shared_log if is_complete else None
             if not self.is_stored:
                 log = notifier.shared_log
-                await self._bucket.put(self._key, pack(_possible(log)), _WRITE_S)
+                await self._bucket.put(self._key, pack(_valid_entries(log)), _WRITE_S)
                 self._stored = log
             self._is_failing = False
         except FAILURES as error:
@@ -148,7 +150,7 @@ def is_finished(entry: SentAlert) -> bool:
     return entry.resolved is not None and not any(map(entry.due, entry.delivered))
 
 
-def outdated(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
+def outdated_entries(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
     """Find local alerts that have already been pruned from the shared log, to avoid resending them.
 
     Args:
@@ -163,25 +165,25 @@ def outdated(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
     found: NotificationLog = {}
     for key, entry in own.items():
         if key not in shared and sum(since_ns > entry.active.since_ns for since_ns in finished) >= KEPT_ENTRIES:
-            found[key] = ended(entry, entry.active.text, entry.active.since_ns)
+            found[key] = with_resolution(entry, entry.active.text, entry.active.since_ns)
             for channel in entry.delivered:
                 while notification := found[key].due(channel):
                     found[key] = with_delivery(found[key], channel, notification)
     return found
 
 
-def _possible(log: NotificationLog) -> NotificationLog:
-    return {key: entry for key, entry in log.items() if _is_possible(key, entry)}
+def _valid_entries(log: NotificationLog) -> NotificationLog:
+    return {key: entry for key, entry in log.items() if _is_valid_entry(key, entry)}
 
 
 def _read(data: bytes) -> NotificationLog:
     log = unpack(data, _decoder, "the notification log") if data else {}
-    if _possible(log) != log:
+    if _valid_entries(log) != log:
         raise SharingError("the notification log has impossible entries")
     return log
 
 
-def _is_possible(key: str, entry: SentAlert) -> bool:
+def _is_valid_entry(key: str, entry: SentAlert) -> bool:
     """Return whether a well-behaved gateway could have produced the entry.
 
     A forged entry could suppress later alerts or their resolutions.

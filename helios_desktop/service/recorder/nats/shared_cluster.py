@@ -21,7 +21,7 @@ from helios_desktop.service.recorder.nats.recordings import HOUR_NS, SharedRecor
 from helios_desktop.service.recorder.nats.shared_alerts import SharedAlerts
 from helios_desktop.service.recorder.nats.shared_overview import describe_shared, pack_overview
 from helios_desktop.service.recorder.nats.storage import FAILURES, Bucket, shared_name
-from helios_desktop.service.recorder.observed_cluster import ObservedCluster, Watching
+from helios_desktop.service.recorder.observed_cluster import MonitoringChanged, ObservedCluster
 from helios_desktop.service.recorder.readiness import Check, ClusterReadiness
 from helios_desktop.service.recorder.readiness_checks import why_not_observing
 from helios_protocol.timestamps import EpochNs
@@ -93,7 +93,7 @@ class SharedCluster(ObservedCluster):
 
     def __init__(self, config: ClusterConfig, settings: SettingsFile, coordinator: CoordinatorView) -> None:
         super().__init__(config, settings)
-        self.extras = dataclasses.replace(self.extras, on_demand=self.keep_watched)
+        self.extensions = dataclasses.replace(self.extensions, on_demand=self.keep_watched)
         self.key = shared_name(config.name)
         self.journal = journal_of(config, journal_folder())
         self.shared_alerts = SharedAlerts(coordinator.alerts, self.key)
@@ -171,7 +171,7 @@ class SharedCluster(ObservedCluster):
         return self._runs("watch")
 
     def forget(self) -> None:
-        """Reset the cluster's state and members, and send `Watching(is_watched=False)` to the listeners.
+        """Reset the cluster's state and members, and send `MonitoringChanged(is_watched=False)` to the listeners.
 
         Call this only while no monitor runs. The journal is kept.
         """
@@ -180,7 +180,7 @@ class SharedCluster(ObservedCluster):
         self.last_tick_s = math.inf
         self._members = ()
         self._running = frozenset()
-        self._notify(Watching(is_watched=False))
+        self._notify(MonitoringChanged(is_watched=False))
 
     def readiness(self) -> ClusterReadiness:
         """Return the checks of `ObservedCluster.readiness`, plus whether NATS is available.
@@ -278,7 +278,7 @@ class SharedCluster(ObservedCluster):
                 await asyncio.to_thread(self._log_path.unlink)
 
     async def _watch_and_forget(self) -> None:
-        self._notify(Watching(is_watched=True))
+        self._notify(MonitoringChanged(is_watched=True))
         try:
             await self._watch()
         finally:

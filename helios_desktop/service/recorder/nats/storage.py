@@ -81,7 +81,7 @@ class Bucket:
         """
         if self._may_be_missing:
             jetstream = self._nats.jetstream()
-            replicas = self._nats.access.replicas
+            replicas = self._nats.nats_config.replicas
             try:
                 await jetstream.key_value(self._name)
             except NotFoundError:

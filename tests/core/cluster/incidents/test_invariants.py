@@ -9,11 +9,17 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert
-from helios_desktop.core.alerts.conditions import Alerts, EndedCondition, check_alerts, find_conditions, seems_over
+from helios_desktop.core.alerts.conditions import (
+    Alerts,
+    EndedCondition,
+    appears_resolved,
+    check_alerts,
+    find_conditions,
+)
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.writes import WriteVerdict
-from helios_desktop.core.cluster.incidents.grouping import STANDING_NS, update_incidents
+from helios_desktop.core.cluster.incidents.grouping import LONG_RUNNING_NS, update_incidents
 from helios_desktop.core.cluster.incidents.rows import episode_rows, incident_row
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.context import RuleContext
@@ -152,7 +158,7 @@ def test_sleep_of_the_monitor_does_not_lengthen_a_fault() -> None:
 
 def test_long_downtime_does_not_absorb_later_faults() -> None:
     cluster = Findings()
-    (first,) = cluster.hold(3, "stopped a", tick_s=STANDING_NS // NS // 2)
+    (first,) = cluster.hold(3, "stopped a", tick_s=LONG_RUNNING_NS // NS // 2)
     (second,) = cluster.hold(5, "stopped a", "frozen b", "no_leader")
     assert first.nodes == ("a",)
     assert second.nodes == ("b",)
@@ -195,8 +201,8 @@ def test_hiccup_does_not_keep_the_alert_of_an_earlier_run_open() -> None:
     (slowness,) = Findings().hold(90, "slow_disk a")
     next_run = Findings()
     next_run.hold(3, "slow_disk b")
-    assert seems_over(loss.key, loss.nodes, next_run.state, [name for name, _occurrence in loss.troubles])
-    assert not seems_over(
+    assert appears_resolved(loss.key, loss.nodes, next_run.state, [name for name, _occurrence in loss.troubles])
+    assert not appears_resolved(
         slowness.key, slowness.nodes, next_run.state, [name for name, _occurrence in slowness.troubles]
     )
 

@@ -7,7 +7,7 @@ from typing import Any, Final
 import msgspec
 import pytest
 
-from helios_desktop.core.cluster.ingest.sanitize import MAX_ALARMS, limit_reading
+from helios_desktop.core.cluster.ingest.sanitize import MAX_ALARMS, sanitize_result
 from helios_desktop.core.cluster.reducer import MAX_OBSERVERS, apply_observation
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState
@@ -109,7 +109,7 @@ def test_wildcard_address_falls_back_to_peer_host() -> None:
 def test_report_of_any_source_is_limited() -> None:
     def listing(*names: str) -> ParseResult[None]:
         members = Sourced(tuple(map(ListedMember, names)), tick(0))
-        return limit_reading(MemberReport(), ParseResult(None, MemberReport(names[0], members=members)))
+        return sanitize_result(MemberReport(), ParseResult(None, MemberReport(names[0], members=members)))
 
     assert listing("x" * (MAX_TEXT + 1)).report.node == "x" * MAX_TEXT
     assert not listing(*map(str, range(MAX_MEMBERS))).is_malformed

@@ -25,7 +25,7 @@ from helios_desktop.core.sources.helios.effects import (
     Wake,
 )
 from helios_desktop.core.sources.net.failures import Failure
-from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, MAX_RETRY_AFTER_S, Retries
+from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, MAX_RETRY_AFTER_S, RetryScheduler
 from helios_protocol.endpoints import LoginResponse
 from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import live
@@ -44,7 +44,7 @@ class Network:
         self.driver = live(token=token)
         self.answers = deque(answers)
         self.refused_passwords = 0
-        self._retries = Retries(has_user=True)
+        self._retries = RetryScheduler(has_user=True)
 
     def pass_second(self) -> None:
         """Break an open socket if a failure is next, and let the timers run."""

@@ -41,7 +41,7 @@ def test_status_is_applied_after_the_server_clock_was_set_back() -> None:
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(50), uptime="1m50s")
     driver.wait(5)
     driver.real_status("node1", "Follower", 7, 110, timestamp=stamp(5), uptime="1m55s")
-    assert driver.observer("node1").report.present_term == 7
+    assert driver.observer("node1").report.latest_term == 7
     assert ledger(driver).out_of_order == 0
 
 
@@ -73,7 +73,7 @@ def test_sequence_numbers_have_priority_over_timestamps() -> None:
     data = {"node_id": "node1", "state": "Leader", "term": 6}
     driver.frame("node1", "status", data, timestamp=stamp(50), boot="b", seq=7)
     driver.frame("node1", "status", data | {"term": 7}, timestamp=stamp(45), boot="b", seq=8, prev=7)
-    assert driver.observer("node1").report.present_term == 7
+    assert driver.observer("node1").report.latest_term == 7
     assert ledger(driver).out_of_order == 0
 
 
@@ -287,7 +287,7 @@ def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
     driver.real_status("node1", "Leader", 6, uptime="1m50s")
     driver.live("node1")
     driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
-    assert driver.observer("node1").report.present_term == 7
+    assert driver.observer("node1").report.latest_term == 7
     assert ledger(driver).out_of_order == 0
 
 

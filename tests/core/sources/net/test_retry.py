@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Diagnosis, Phase
-from helios_desktop.core.sources.net.retry import Retries, needs_user
+from helios_desktop.core.sources.net.retry import RetryScheduler, needs_user
 from helios_protocol.timestamps import NS
 
 INTERCEPTED = ConnectionChange(Phase.REJECTED, Cause.BAD_CREDENTIALS, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
@@ -12,7 +12,7 @@ REJECTIONS = {cause for cause in Cause if needs_user(cause, has_worked=False)}
 
 def attempts_of(rejection: ConnectionChange, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
     """Return when the members a, b and c retry. Each attempt before `fixed_s` fails."""
-    retries = Retries(has_user=False)
+    retries = RetryScheduler(has_user=False)
     attempts = []
     for name in "abc":
         retries.on_change(name, rejection, 0)
@@ -58,7 +58,7 @@ def test_no_retry_for_unsupported_address_or_bad_password(cause: Cause) -> None:
 
 
 def test_login_that_has_never_worked_waits_for_the_user() -> None:
-    retries = Retries(has_user=True)
+    retries = RetryScheduler(has_user=True)
     assert retries.on_change("a", INTERCEPTED, 0).phase is Phase.REJECTED
     retries.on_change("a", ConnectionChange(Phase.LIVE), 0)
     assert retries.on_change("a", INTERCEPTED, 0).retry_at_ns == 60 * NS

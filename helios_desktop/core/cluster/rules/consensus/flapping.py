@@ -17,18 +17,18 @@ from helios_desktop.core.model.text_utils import members_text
 from helios_desktop.core.model.thresholds import FLAPPING_ELECTIONS, FLAPPING_NS
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    earlier = facts.recent(cause="flapping")
-    window_ns = facts.now_ns - FLAPPING_NS
+def _find(context: RuleContext) -> Iterator[Finding]:
+    earlier = context.recent(cause="flapping")
+    window_ns = context.now_ns - FLAPPING_NS
     since_ns = window_ns if earlier is None else min(window_ns, earlier.since_ns - 1)
-    elections = find_elections(facts.state, since_ns)
+    elections = find_elections(context.state, since_ns)
     # A single voter has no follower that could miss a heartbeat.
-    if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
+    if len(elections) < FLAPPING_ELECTIONS or context.evidence.duplicates or len(context.evidence.voters) == 1:
         return
 
-    times_ns = _unexplained_times_ns(facts, elections)
+    times_ns = _unexplained_times_ns(context, elections)
     if earlier is None:
-        times_ns = [at_ns for at_ns in times_ns if not _is_partitioned(facts, at_ns)]
+        times_ns = [at_ns for at_ns in times_ns if not _is_partitioned(context, at_ns)]
     if sum(at_ns > window_ns for at_ns in times_ns) < FLAPPING_ELECTIONS:
         return
 
@@ -36,9 +36,9 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
     text = f"There were {detail}, although no leader had stopped."
     clues: tuple[Clue, ...] = ()
     for leader in dict.fromkeys(span.leader for span in elections):
-        if names := members_text(unknown_members(facts, leader)):
+        if names := members_text(unknown_members(context, leader)):
             detail += f"; {leader} became leader, but does not know {names}"
-            clues = local_clues(facts, "flapping", text)
+            clues = local_clues(context, "flapping", text)
             break
 
     yield Finding(
@@ -46,53 +46,57 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         since_ns=times_ns[0],
         detail=detail,
         value=len(times_ns),
-        lingers_ns=facts.now_ns - times_ns[-1],
+        lingers_ns=context.now_ns - times_ns[-1],
         clues=clues,
     )
 
 
-def _unexplained_times_ns(facts: RuleContext, elections: list[LeadershipSpan]) -> list[int]:
+def _unexplained_times_ns(context: RuleContext, elections: list[LeadershipSpan]) -> list[int]:
     """Return the times of the elections that no stop or restart is known to explain, oldest first."""
     # Restart history expires, so older elections in a long episode are counted without being checked.
-    kept_ns = facts.now_ns - KEPT_CHANGES_NS
+    kept_ns = context.now_ns - KEPT_CHANGES_NS
     recent_elections = {span for span in elections if span.since_ns > kept_ns}
     times_ns = [span.since_ns for span in elections[: len(elections) - len(recent_elections)]]
 
-    leaderships = facts.state.leaderships
+    leaderships = context.state.leaderships
     first_recent = bisect_right(leaderships, kept_ns, key=lambda span: span.since_ns)
     for old, new in pairwise(leaderships[max(0, first_recent - 1) :]):
-        if new in recent_elections and not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new)):
+        if new in recent_elections and not (_has_stopped(context, old, new) or _lacked_quorum(context, old, new)):
             times_ns.append(new.since_ns)
     return times_ns
 
 
-def _is_partitioned(facts: RuleContext, at_ns: int) -> bool:
+def _is_partitioned(context: RuleContext, at_ns: int) -> bool:
     """Return whether a member was partitioned at `at_ns`, which causes elections because it keeps raising the term."""
-    partitions = (span for span in facts.state.recent_findings if span.cause == "partitioned" and not span.is_probable)
+    partitions = (
+        span for span in context.state.recent_findings if span.cause == "partitioned" and not span.is_probable
+    )
     return any(span.since_ns <= at_ns <= span.last_ns + SETTLED_NS for span in partitions)
 
 
-def _has_stopped(facts: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+def _has_stopped(context: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the old leader stopped around the election. It may transfer leadership just before exiting."""
-    observer = facts.evidence.observers.get(old.leader)
-    if old.leader not in facts.members:
+    observer = context.evidence.observers.get(old.leader)
+    if old.leader not in context.members:
         return True
     is_down = observer is not None and (observer.report.stopped is not None or is_closed(observer))
     if observer is not None and is_down and observer.report.reported_ns < new.since_ns + SETTLED_NS:
         return True
-    restarts = changes(facts, "restarted", facts.now_ns - old.since_ns, old.leader)
+    restarts = changes(context, "restarted", context.now_ns - old.since_ns, old.leader)
     return any(change.after_ns < new.since_ns + SETTLED_NS for change in restarts)
 
 
-def _lacked_quorum(facts: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+def _lacked_quorum(context: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the old leader lost its quorum because followers were restarted."""
-    restarts = changes(facts, "restarted", facts.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
+    restarts = changes(context, "restarted", context.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
     restarted = {change.node for change in restarts if change.after_ns < new.since_ns}
     if not restarted:
         return False
 
-    lost = {node for node, member in facts.members.items() if member.is_lost and (member.since_ns or 0) < new.since_ns}
-    return facts.evidence.lacks_quorum_without(len((restarted | lost) & facts.evidence.voters))
+    lost = {
+        node for node, member in context.members.items() if member.is_lost and (member.since_ns or 0) < new.since_ns
+    }
+    return context.evidence.lacks_quorum_without(len((restarted | lost) & context.evidence.voters))
 
 
 RULE = Rule(

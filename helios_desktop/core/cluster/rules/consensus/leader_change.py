@@ -17,30 +17,30 @@ from helios_protocol.timestamps import NS
 _RECENT_NS: Final = 7 * NS  # heuristic: writes pause a few seconds before the election
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    elections = find_elections(facts.state, facts.now_ns - _RECENT_NS)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    elections = find_elections(context.state, context.now_ns - _RECENT_NS)
     predecessors = []
     if elections:
-        predecessors = [span for span in facts.state.leaderships[-20:] if span.since_ns < elections[-1].since_ns]
+        predecessors = [span for span in context.state.leaderships[-20:] if span.since_ns < elections[-1].since_ns]
 
     if predecessors:
         old_leader = predecessors[-1].leader
         new_leader = elections[-1].leader
         if old_leader == new_leader:
-            detail = f"the {facts.state.noun}s elected {new_leader} again"
+            detail = f"the {context.state.noun}s elected {new_leader} again"
         else:
             detail = f"leadership moved from {old_leader} to {new_leader}"
 
         since_ns = elections[-1].since_ns
-        paused_ns = facts.outage_since_ns
+        paused_ns = context.outage_since_ns
         # The underlying problem started when writes paused.
         if paused_ns is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
             since_ns = paused_ns
         yield _note(detail, since_ns, elections[-1].since_ns)
-    elif facts.leadership.leader is None and facts.state.outages:
+    elif context.leadership.leader is None and context.state.outages:
         # Commits in a new term imply an election, even if no member reports the winner.
-        outage = facts.state.outages[-1]
-        if outage.is_leaderless and outage.ended_ns is not None and facts.now_ns - outage.ended_ns <= _RECENT_NS:
+        outage = context.state.outages[-1]
+        if outage.is_leaderless and outage.ended_ns is not None and context.now_ns - outage.ended_ns <= _RECENT_NS:
             yield _note("there was an election", outage.began_ns.latest, outage.ended_ns)
 
 

@@ -11,13 +11,13 @@ from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    evidence = facts.evidence
+def _find(context: RuleContext) -> Iterator[Finding]:
+    evidence = context.evidence
     for leader in filter(evidence.commits_without_majority, evidence.valid_observers):
         lost = sum(
             bool(contact.is_lost) for peer, contact in evidence.contacts(leader).items() if peer in evidence.voters
         )
-        detail = f"{len(evidence.voters) - lost} of {len(evidence.voters)} {facts.state.noun}s"
+        detail = f"{len(evidence.voters) - lost} of {len(evidence.voters)} {context.state.noun}s"
         text = f"{leader} still commits writes. They are lost if the others elect a leader of their own."
         kind = "minority_commits:half" if evidence.capabilities.commits_with_half else "minority_commits"
         report = evidence.valid_observers[leader].report.last_report

@@ -8,15 +8,15 @@ from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.text_utils import plural
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if facts.writes.writes is Writes.STOPPED and facts.leadership.exists is False:
-        evidence = facts.evidence
-        left = sum(not facts.members[node].is_lost for node in evidence.voters)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if context.writes.writes is Writes.STOPPED and context.leadership.exists is False:
+        evidence = context.evidence
+        left = sum(not context.members[node].is_lost for node in evidence.voters)
         text = "No candidate gets the votes of a majority."
         if left < evidence.quorum:
-            voters = plural(len(evidence.voters), facts.state.noun)
+            voters = plural(len(evidence.voters), context.state.noun)
             text = f"{left} of {voters} can be reached; a leader needs {evidence.quorum}."
-        yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
+        yield Finding(text=text, level=Health.CRITICAL, since_ns=context.outage_since_ns)
 
 
 RULE = Rule(

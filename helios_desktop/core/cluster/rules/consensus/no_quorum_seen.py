@@ -15,35 +15,35 @@ from helios_desktop.core.model.text_utils import members_text
 from helios_protocol.sorting import sorted_names
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if facts.writes.is_blocked_here:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if context.writes.is_blocked_here:
         yield Finding(
-            nodes=tuple(sorted_names(facts.writes.blocked)),
-            text=_writes_text(facts),
+            nodes=tuple(sorted_names(context.writes.blocked)),
+            text=_writes_text(context),
             level=Health.CRITICAL,
-            since_ns=facts.outage_since_ns,
-            detail=_detail(facts),
-            clues=unchanged_index_clues(facts, "no_quorum_seen"),
+            since_ns=context.outage_since_ns,
+            detail=_detail(context),
+            clues=unchanged_index_clues(context, "no_quorum_seen"),
         )
 
 
-def _writes_text(facts: RuleContext) -> str:
-    others = sorted_names(facts.evidence.voters - facts.writes.blocked.keys())
-    if len(others) < 2 or facts.evidence.valid_observers.keys() & others:
-        return facts.writes.text
-    doubt = f"unless {members_text(others)} are still running and have a quorum that the monitor cannot see"
-    return f"Writes are stopped, {doubt}."
+def _writes_text(context: RuleContext) -> str:
+    others = sorted_names(context.evidence.voters - context.writes.blocked.keys())
+    if len(others) < 2 or context.evidence.valid_observers.keys() & others:
+        return context.writes.text
+    caveat = f"unless {members_text(others)} are still running and have a quorum that the monitor cannot see"
+    return f"Writes are stopped, {caveat}."
 
 
-def _detail(facts: RuleContext) -> str:
+def _detail(context: RuleContext) -> str:
     """Return the phrase that follows “node1 has”, avoiding “no leader” if any member claims leadership."""
-    evidence = facts.evidence
+    evidence = context.evidence
     claimants = [node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)]
     if any(evidence.can_commit(node) is False for node in claimants):
         return "no contact with a quorum"
     if claimants:
         return "stopped committing"
-    if not facts.leadership.exists and any(map(evidence.has_no_leader, facts.writes.blocked)):
+    if not context.leadership.exists and any(map(evidence.has_no_leader, context.writes.blocked)):
         return "no leader"
     return "no working leader"
 

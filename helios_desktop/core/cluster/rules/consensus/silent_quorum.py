@@ -21,27 +21,27 @@ _IDLE_NS: Final = 12 * NS
 """Delay before the finding becomes critical in an idle cluster. The alert follows three ticks later."""
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if not facts.writes.is_probably_stopped:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if not context.writes.is_probably_stopped:
         return
 
-    evidence = facts.evidence
-    since_ns = facts.outage_since_ns or facts.now_ns
-    silent_voters = sorted_names(node for node in evidence.voters if facts.members[node].silence)
-    lost_count = sum(facts.members[node].is_lost or node in facts.writes.blocked for node in evidence.voters)
+    evidence = context.evidence
+    since_ns = context.outage_since_ns or context.now_ns
+    silent_voters = sorted_names(node for node in evidence.voters if context.members[node].silence)
+    lost_count = sum(context.members[node].is_lost or node in context.writes.blocked for node in evidence.voters)
     count = len(silent_voters)
     phrase = "are not responding" if count > 1 else "is not responding"
     if count < lost_count and not evidence.lacks_quorum_without(count):
         count = lost_count
         phrase = "take no part"
 
-    is_observed = was_busy_at(evidence, since_ns) or evidence.valid_observers.keys() <= facts.writes.blocked.keys()
-    is_due = is_observed or facts.now_ns - since_ns >= _IDLE_NS
+    is_observed = was_busy_at(evidence, since_ns) or evidence.valid_observers.keys() <= context.writes.blocked.keys()
+    is_due = is_observed or context.now_ns - since_ns >= _IDLE_NS
 
-    outage = facts.state.outages[-1] if facts.state.outages else None
+    outage = context.state.outages[-1] if context.state.outages else None
     if outage is None or outage.certainty is not Certainty.SUSPECTED:
-        text = f"Writes are probably stopped: a quorum needs {evidence.quorum} {facts.state.noun}s."
-    elif any(member.silence.error for member in facts.members.values() if member.silence):
+        text = f"Writes are probably stopped: a quorum needs {evidence.quorum} {context.state.noun}s."
+    elif any(member.silence.error for member in context.members.values() if member.silence):
         text = "Writes are probably stopped, unless only the gateways have failed."
     else:
         text = "Writes are probably stopped, unless only the gateways are down."
@@ -52,8 +52,8 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         level=Health.CRITICAL,
         severity=Severity.CRITICAL if is_due else Severity.WARNING,
         since_ns=since_ns,
-        detail=f"{count} of {len(evidence.voters)} {facts.state.noun}s {phrase}",
-        clues=unchanged_index_clues(facts, "silent_quorum"),
+        detail=f"{count} of {len(evidence.voters)} {context.state.noun}s {phrase}",
+        clues=unchanged_index_clues(context, "silent_quorum"),
     )
 
 

@@ -14,27 +14,27 @@ from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    evidence = facts.evidence
-    leader = facts.leadership.leader or ""
-    if not evidence.capabilities.restarts_log or facts.writes.writes is Writes.WORKING:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    evidence = context.evidence
+    leader = context.leadership.leader or ""
+    if not evidence.capabilities.restarts_log or context.writes.writes is Writes.WORKING:
         return
 
     status = evidence.status(leader)
-    earlier = facts.recent(cause="snapshot_stall")
+    earlier = context.recent(cause="snapshot_stall")
     if status is None:
-        for regression in find_regressions(facts, lambda _node: earlier):
+        for regression in find_regressions(context, lambda _node: earlier):
             text = f"The commit index of {regression.nodes[0]} fell below {regression.detail}."
             yield replace(regression, nodes=(), text=text, detail="", is_probable=True)
-    elif facts.writes.writes is Writes.STOPPED and status.log_end is not None and status.commit_index is not None:
-        goes_on = earlier is not None and earlier.value == status.commit_index
-        if status.has_log_restarted or goes_on:
+    elif context.writes.writes is Writes.STOPPED and status.log_end is not None and status.commit_index is not None:
+        is_ongoing = earlier is not None and earlier.value == status.commit_index
+        if status.has_log_restarted or is_ongoing:
             index = count_text(status.commit_index)
             yield Finding(
                 text=f"The log of {leader} began at 1 again. Commits resume when it passes {index}.",
                 level=Health.CRITICAL,
                 evidence=evidence.valid_observers[leader].report.last_report,
-                since_ns=facts.outage_since_ns,
+                since_ns=context.outage_since_ns,
                 detail=f"{leader}, at index {index}",
                 value=status.commit_index,
             )

@@ -13,10 +13,10 @@ from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import MemberReport, Role
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
+def _find(context: RuleContext) -> Iterator[Finding]:
     leaders = {
         node: observer.report
-        for node, observer in sorted(facts.evidence.valid_observers.items())
+        for node, observer in sorted(context.evidence.valid_observers.items())
         if observer.report.has_role(Role.LEADER)
     }
     for (node, first), (other, second) in combinations(leaders.items(), 2):
@@ -24,10 +24,10 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         if min(first.reported_ns, second.reported_ns) < since_ns:
             continue  # one of the claims may be stale
 
-        if first.present_term is not None and first.present_term == second.present_term:
-            text = f"{node} and {other} both claim leadership in term {first.present_term}."
+        if first.latest_term is not None and first.latest_term == second.latest_term:
+            text = f"{node} and {other} both claim leadership in term {first.latest_term}."
         elif _voters(first) != _voters(second) and all(
-            _has_majority(facts, claimant, since_ns) for claimant in (node, other)
+            _has_majority(context, claimant, since_ns) for claimant in (node, other)
         ):
             text = f"{node} and {other} both lead, each with a majority of its own member list."
         else:
@@ -48,12 +48,12 @@ def _voters(report: MemberReport) -> set[str]:
     return {member.id for member in report.members.value if not member.is_learner}
 
 
-def _has_majority(facts: RuleContext, leader: str, since_ns: int) -> bool:
+def _has_majority(context: RuleContext, leader: str, since_ns: int) -> bool:
     """Return whether a majority of the leader's own member list has followed it since `since_ns`.
 
     This is false for a leader that is merely partitioned.
     """
-    report = facts.evidence.valid_observers[leader].report
+    report = context.evidence.valid_observers[leader].report
     commit_indices = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
     if not commit_indices:
         return False
@@ -61,9 +61,9 @@ def _has_majority(facts: RuleContext, leader: str, since_ns: int) -> bool:
         return True
 
     def follows(node: str) -> bool:
-        if (status := facts.evidence.status(node)) is not None:
+        if (status := context.evidence.status(node)) is not None:
             return status.after_ns > since_ns and status.leader == leader
-        contact = facts.evidence.contacts(leader).get(node)
+        contact = context.evidence.contacts(leader).get(node)
         return contact is not None and not contact.is_lost and (contact.contact_ns or 0) > since_ns
 
     voters = _voters(report)

@@ -9,19 +9,19 @@ from helios_desktop.core.model.text_utils import members_text
 from helios_protocol.sorting import sorted_names
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    verdict = facts.writes
-    if verdict.writes is not Writes.STOPPED or facts.leadership.exists is False:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    verdict = context.writes
+    if verdict.writes is not Writes.STOPPED or context.leadership.exists is False:
         return
 
-    leader = facts.leadership.leader or ""
+    leader = context.leadership.leader or ""
     blocked = verdict.blocked
     node = leader if leader in blocked else min(blocked, default="")
     text = f"{node} {blocked[node]}." if node else "The cluster is not applying any writes."
     others = sorted_names(other for other, why in blocked.items() if other != node and why == blocked[node])
     if others:
         text += f" The same goes for {members_text(others)}."
-    yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
+    yield Finding(text=text, level=Health.CRITICAL, since_ns=context.outage_since_ns)
 
 
 RULE = Rule(

@@ -9,24 +9,27 @@ from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import FindingSpan
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    observers = facts.evidence.valid_observers
+def _find(context: RuleContext) -> Iterator[Finding]:
+    observers = context.evidence.valid_observers
     snapshots = (observer.report.snapshot.value for observer in observers.values() if observer.report.snapshot)
-    may_have_snapshot = facts.leadership.leader not in observers or any(snapshot.index for snapshot in snapshots)
+    may_have_snapshot = context.leadership.leader not in observers or any(snapshot.index for snapshot in snapshots)
     # On the Go server, the indices fall after a snapshot: see `snapshot_stall`.
-    if not (facts.evidence.capabilities.restarts_log and may_have_snapshot) or facts.writes.writes is Writes.WORKING:
-        yield from find_regressions(facts, lambda node: facts.recent(node, "commit_regressed"))
+    if (
+        not (context.evidence.capabilities.restarts_log and may_have_snapshot)
+        or context.writes.writes is Writes.WORKING
+    ):
+        yield from find_regressions(context, lambda node: context.recent(node, "commit_regressed"))
 
 
-def find_regressions(facts: RuleContext, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:
+def find_regressions(context: RuleContext, last_finding: Callable[[str], FindingSpan | None]) -> Iterator[Finding]:
     """Yield a finding for each member whose commit index has decreased without a restart.
 
     Args:
-        facts: The rule context.
+        context: The rule context.
         last_finding: Maps a member ID to the span of its previous finding or None, like `RuleContext.recent`.
             The span's `value` preserves the highest commit index after the status that reported it has been evicted.
     """
-    for node, observer in facts.evidence.valid_observers.items():
+    for node, observer in context.evidence.valid_observers.items():
         report = observer.report
         # Statuses from earlier connections may have come from a different process.
         opened_ns = observer.connection.opened_ns or 0

@@ -7,10 +7,10 @@ from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step
 from helios_desktop.core.model.health import Finding, Health
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    confirmed = [loss for loss in facts.state.data_losses if loss.value.is_confirmed]
+def _find(context: RuleContext) -> Iterator[Finding]:
+    confirmed = [loss for loss in context.state.data_losses if loss.value.is_confirmed]
     cluster_losses = [loss for loss in confirmed if not loss.value.node]
-    member_losses = [loss for loss in confirmed if loss.value.node in facts.members]
+    member_losses = [loss for loss in confirmed if loss.value.node in context.members]
     losses = [cluster_losses[-1]] if cluster_losses else member_losses
 
     for loss in losses:

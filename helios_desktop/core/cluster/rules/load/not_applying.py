@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from typing import Final
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, takes_part
-from helios_desktop.core.cluster.rules.statuses import unchanged
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_participating
+from helios_desktop.core.cluster.rules.statuses import trailing_run
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
 from helios_protocol.timestamps import NS
@@ -14,14 +14,14 @@ _STUCK_NS: Final = 9 * NS // 2
 """Time after which a member is considered stuck. Chosen as five one-second polls, with a margin for jitter."""
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, observer in facts.evidence.valid_observers.items():
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, observer in context.evidence.valid_observers.items():
         report = observer.report
-        status = facts.evidence.status(node)
+        status = context.evidence.status(node)
         if status is None or not status.unapplied or not report.statuses:
             continue
-        stuck = unchanged(report, lambda status: (status.applied_index, status.unapplied > 0))
-        if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= facts.evidence.paced(_STUCK_NS):
+        stuck = trailing_run(report, lambda status: (status.applied_index, status.unapplied > 0))
+        if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= context.evidence.scale_duration(_STUCK_NS):
             yield Finding(
                 nodes=(node,),
                 text=f"{node} has applied none of the committed entries after {status.applied_index}.",
@@ -32,8 +32,8 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             )
 
 
-def _reports_status(facts: RuleContext, node: str) -> bool:
-    return takes_part(facts, node) and facts.evidence.status(node) is not None
+def _reports_status(context: RuleContext, node: str) -> bool:
+    return is_participating(context, node) and context.evidence.status(node) is not None
 
 
 RULE = Rule(

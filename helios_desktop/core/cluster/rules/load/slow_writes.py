@@ -10,12 +10,12 @@ from helios_desktop.core.model.text_utils import members_text
 from helios_protocol.sorting import sorted_names
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if facts.writes.writes is Writes.SLOW:
-        nodes = tuple(sorted_names(facts.writes.troubled))
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if context.writes.writes is Writes.SLOW:
+        nodes = tuple(sorted_names(context.writes.troubled))
         text = f"The writes of clients wait or fail on {members_text(nodes)}."
         clues = [Clue(kind="slow_writes", node=nodes[0] if len(nodes) == 1 else "", text=text)]
-        per_member = map(facts.evidence.measurements, nodes)
+        per_member = map(context.evidence.measurements, nodes)
         if any(measurements[-1].failed for measurements in per_member if measurements):
             clues.append(Clue(kind=FAILED_CLUE))
         yield Finding(nodes=nodes, text=text, clues=tuple(clues))

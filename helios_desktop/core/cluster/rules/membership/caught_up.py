@@ -5,7 +5,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Scope, Step, takes_part
+from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Scope, Step, is_participating
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS
@@ -14,15 +14,15 @@ CAUGHT_UP_NS: Final = 60 * NS
 """Delay before suggesting a promotion, since many tools promote learners automatically."""
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, observer in facts.evidence.valid_observers.items():
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, observer in context.evidence.valid_observers.items():
         role = observer.report.role
-        known = facts.state.nodes.get(node)
-        if role is None or role.value is not Role.LEARNER or facts.now_ns - role.at_ns < CAUGHT_UP_NS:
+        known = context.state.nodes.get(node)
+        if role is None or role.value is not Role.LEARNER or context.now_ns - role.at_ns < CAUGHT_UP_NS:
             continue
         has_caught_up = known is not None and known.lag is not None and known.lag <= IN_FLIGHT_LAG
         # Keep firing if a burst of writes temporarily increases the lag.
-        if takes_part(facts, node) and (has_caught_up or facts.recent(node, "caught_up")):
+        if is_participating(context, node) and (has_caught_up or context.recent(node, "caught_up")):
             text = f"{node} is a learner that has caught up, and can be promoted."
             yield Finding(
                 nodes=(node,), text=text, level=Health.HEALTHY, evidence=role.observation, since_ns=role.at_ns

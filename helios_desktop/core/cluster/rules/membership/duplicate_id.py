@@ -12,12 +12,12 @@ from helios_desktop.core.cluster.state import NOT_CONNECTED
 from helios_desktop.core.model.health import Finding
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    nodes = set(facts.evidence.duplicates)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    nodes = set(context.evidence.duplicates)
     # Both may be followers for a while, which looks like one member with two addresses.
-    observers = facts.state.observers.values()
+    observers = context.state.observers.values()
     claims = Counter(observer.node for observer in observers if observer.connection.phase not in NOT_CONNECTED)
-    nodes.update(node for node, count in claims.items() if node and count > 1 and facts.recent(node, "duplicate_id"))
+    nodes.update(node for node, count in claims.items() if node and count > 1 and context.recent(node, "duplicate_id"))
     if nodes:
         text = "This is a configuration error. Until it is fixed, the health of the cluster is uncertain."
         yield Finding(nodes=tuple(sorted(nodes)), text=text)

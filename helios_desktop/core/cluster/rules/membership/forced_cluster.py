@@ -9,10 +9,10 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    text = f"No quorum agreed to the new list. Writes that only the dropped {facts.state.noun}s had are lost."
-    for change in facts.state.changes:
-        if change.kind == "dropped" and change.node in facts.members:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    text = f"No quorum agreed to the new list. Writes that only the dropped {context.state.noun}s had are lost."
+    for change in context.state.changes:
+        if change.kind == "dropped" and change.node in context.members:
             # Timestamp the clue explicitly: the incident usually started much earlier, when the members were lost.
             clues = (Clue(kind="forced_cluster", at_ns=change.at_ns, text=text),)
             yield Finding(

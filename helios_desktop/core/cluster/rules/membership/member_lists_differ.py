@@ -16,20 +16,20 @@ _GRACE_NS: Final = 6 * NS
 """Grace period, chosen because the member list may be polled less often than the status."""
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if facts.recent(cause="split_brain") is not None:
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if context.recent(cause="split_brain") is not None:
         return  # already covered by the split brain finding
-    observers = facts.evidence.valid_observers
-    reports = {node: observer.report for node, observer in observers.items() if not facts.evidence.is_joining(node)}
+    observers = context.evidence.valid_observers
+    reports = {node: observer.report for node, observer in observers.items() if not context.evidence.is_joining(node)}
     lists = [(node, report.members) for node, report in reports.items() if report.members is not None]
-    grace_ns = facts.evidence.paced(_GRACE_NS)
+    grace_ns = context.evidence.scale_duration(_GRACE_NS)
     for (node, first), (other, second) in combinations(lists, 2):
         disputed = set(map(_identity, first.value)) ^ set(map(_identity, second.value))
         since_ns = max(first.at_ns, second.at_ns)
         if disputed and min(reports[node].reported_ns, reports[other].reported_ns) >= since_ns + grace_ns:
             names = sorted({member.id for member in (*first.value, *second.value) if _identity(member) in disputed})
             text = f"{node} and {other} disagree on {members_text(names)}, and so on the quorum."
-            clues = local_clues(facts, "member_lists_differ", text)
+            clues = local_clues(context, "member_lists_differ", text)
             yield Finding(text=text, level=Health.HEALTHY, evidence=second.observation, since_ns=since_ns, clues=clues)
             return
 

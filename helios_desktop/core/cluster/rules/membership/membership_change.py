@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.local_membership import VARIANTS, local_clues
-from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
+from helios_desktop.core.cluster.rules.lost_members import changes, is_unstarted
 from helios_desktop.core.cluster.rules.rule import Rule, Step, ToolQuery
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
@@ -20,17 +20,17 @@ from helios_protocol.timestamps import NS
 _MAX_PHRASES: Final = 4
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    waiting = [change for change in changes(facts, "added", PLANNED_NS) if is_awaited(facts, change.node)]
-    recent = [*waiting, *changes(facts, "added", CHANGE_PAUSE_NS), *changes(facts, "removed", CHANGE_PAUSE_NS)]
+def _find(context: RuleContext) -> Iterator[Finding]:
+    waiting = [change for change in changes(context, "added", PLANNED_NS) if is_unstarted(context, change.node)]
+    recent = [*waiting, *changes(context, "added", CHANGE_PAUSE_NS), *changes(context, "removed", CHANGE_PAUSE_NS)]
     if not recent:
         return
 
-    earlier = facts.recent(cause="membership_change")
+    earlier = context.recent(cause="membership_change")
     since_ns = min(change.at_ns for change in recent) if earlier is None else earlier.since_ns
-    by_kind = [changes(facts, kind, facts.now_ns - since_ns + NS) for kind in ("removed", "added")]
-    marks = [_mark(facts, change, number) for group in by_kind for number, change in enumerate(group)]
-    detail = _changes_text(facts, chain(*by_kind), since_ns)
+    by_kind = [changes(context, kind, context.now_ns - since_ns + NS) for kind in ("removed", "added")]
+    marks = [_mark(context, change, number) for group in by_kind for number, change in enumerate(group)]
+    detail = _changes_text(context, chain(*by_kind), since_ns)
 
     if waiting:
         text = f"{waiting[0].node} is not participating yet."
@@ -41,27 +41,27 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         text = "The member list was changed."
         level = Health.HEALTHY
         clue_kind = "membership_change:note"
-        lingers_ns = facts.now_ns - max(change.at_ns for change in recent)
+        lingers_ns = context.now_ns - max(change.at_ns for change in recent)
 
     clues = [Clue(kind=clue_kind, text=text), *marks]
-    clues += local_clues(facts, "membership_change", "")
-    for node in sorted({change.node for change in recent} & facts.evidence.valid_observers.keys()):
-        if any(measurement.is_receiving_snapshot for measurement in facts.evidence.measurements(node)):
+    clues += local_clues(context, "membership_change", "")
+    for node in sorted({change.node for change in recent} & context.evidence.valid_observers.keys()):
+        if any(measurement.is_receiving_snapshot for measurement in context.evidence.measurements(node)):
             clue_text = f"{node} gets the data as a snapshot."
-            report = facts.evidence.valid_observers[node].report
+            report = context.evidence.valid_observers[node].report
             clues.append(Clue(kind="membership_change:snapshot", node=node, text=clue_text, message=report.measured))
 
     yield Finding(text=text, level=level, since_ns=since_ns, lingers_ns=lingers_ns, detail=detail, clues=tuple(clues))
 
 
-def _changes_text(facts: RuleContext, member_changes: Iterable[MemberChange], since_ns: int) -> str:
+def _changes_text(context: RuleContext, member_changes: Iterable[MemberChange], since_ns: int) -> str:
     """Describe the most recent changes in chronological order, such as `n1 removed, n4 added as a learner`."""
     phrases = []
     oldest_first = sorted(member_changes, key=lambda change: change.at_ns)
     for kind, group in groupby(oldest_first, lambda change: change.kind):
         names = sorted_names({change.node for change in group})
         phrase = f"{members_text(names)} {kind}"
-        if kind == "added" and all(_was_learner(facts, node, since_ns) for node in names):
+        if kind == "added" and all(_was_learner(context, node, since_ns) for node in names):
             phrase += " as a learner" if len(names) == 1 else " as learners"
         phrases.append(phrase)
 
@@ -70,12 +70,12 @@ def _changes_text(facts: RuleContext, member_changes: Iterable[MemberChange], si
     return ", ".join(phrases)
 
 
-def _mark(facts: RuleContext, change: MemberChange, number: int) -> Clue:
+def _mark(context: RuleContext, change: MemberChange, number: int) -> Clue:
     """Create the timeline marker for a membership change.
 
     A new member's name is only known once it has started, so that marker has a higher value and replaces the first.
     """
-    member = facts.state.members.get(change.node)
+    member = context.state.members.get(change.node)
     return Clue(
         kind=f"membership_change:{change.kind}:{number}",
         at_ns=change.at_ns,
@@ -84,8 +84,8 @@ def _mark(facts: RuleContext, change: MemberChange, number: int) -> Clue:
     )
 
 
-def _was_learner(facts: RuleContext, node: str, since_ns: int) -> bool:
-    spans = facts.state.role_spans.get(node, ())
+def _was_learner(context: RuleContext, node: str, since_ns: int) -> bool:
+    spans = context.state.role_spans.get(node, ())
     return any(span.role is Role.LEARNER and span.since_ns >= since_ns - CHANGE_PAUSE_NS for span in spans)
 
 

@@ -3,18 +3,18 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
+from helios_desktop.core.cluster.rules.lost_members import changes, is_unstarted
 from helios_desktop.core.cluster.rules.rule import Procedure, Rule, Step, ToolQuery
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.thresholds import PLANNED_NS
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for node, listed in facts.state.members.items():
-        if is_awaited(facts, node) and not changes(facts, "added", PLANNED_NS, node):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for node, listed in context.state.members.items():
+        if is_unstarted(context, node) and not changes(context, "added", PLANNED_NS, node):
             text = f"{node} is in the member list, but has never responded."
             yield Finding(
-                nodes=(node,), text=text, since_ns=facts.members[node].since_ns, is_probable=listed.is_started
+                nodes=(node,), text=text, since_ns=context.members[node].since_ns, is_probable=listed.is_started
             )
 
 

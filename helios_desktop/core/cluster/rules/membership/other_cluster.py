@@ -8,10 +8,10 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.text_utils import members_text
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
+def _find(context: RuleContext) -> Iterator[Finding]:
     others = {
         name: observer.other_cluster
-        for name, observer in facts.state.observers.items()
+        for name, observer in context.state.observers.items()
         if observer.other_cluster is not None
     }
     if others:

@@ -8,27 +8,29 @@ from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.model.health import Finding
 
 
-def blame(facts: RuleContext, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]) -> Iterator[Finding]:
+def blame(
+    context: RuleContext, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]
+) -> Iterator[Finding]:
     """Yield the findings about the leader's bad links, with `nodes` set to the member at fault.
 
     The follower is blamed if another link works; otherwise the leader, if several links are bad. A single bad link
     is unattributed if no other link is measured, and is skipped while the other links are inconclusive.
 
     Args:
-        facts: The rule context.
+        context: The rule context.
         cause: The name of the rule, such as "packet_loss". A member that the rule has blamed recently stays blamed.
         bad: An unattributed finding for each bad link, by follower ID.
         is_good: Whether each measured link is clearly healthy, by follower ID.
     """
-    leader = facts.leadership.leader or ""
+    leader = context.leadership.leader or ""
     other_peers = is_good.keys() - bad.keys()
     has_good_link = any(is_good[peer] for peer in other_peers)
-    unexplained = [peer for peer in bad if not has_good_link and facts.recent(peer, cause) is None]
+    unexplained = [peer for peer in bad if not has_good_link and context.recent(peer, cause) is None]
 
     for peer, finding in bad.items():
         if peer not in unexplained:
             yield replace(finding, nodes=(peer,))
-        elif len(unexplained) > 1 or facts.recent(leader, cause):
+        elif len(unexplained) > 1 or context.recent(leader, cause):
             yield replace(finding, nodes=(leader,))
         elif not other_peers:  # otherwise, wait for the next report on the other links
             yield finding

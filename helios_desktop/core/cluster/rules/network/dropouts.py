@@ -11,21 +11,21 @@ DROPOUTS_NS: Final = 20 * NS
 _MAX_SPANS: Final = 40  # two changes per second
 
 
-def dropouts_ns(facts: RuleContext, node: str) -> list[EpochNs]:
+def dropouts_ns(context: RuleContext, node: str) -> list[EpochNs]:
     """Return the times at which a follower briefly became a candidate and then rejoined the leader, oldest first.
 
     Only the last `DROPOUTS_NS` under the current leader count. The result is empty if no leader is known.
 
     `node` is a node ID, as in the keys of `ClusterState.members`.
     """
-    if facts.leadership.leader is None:
+    if context.leadership.leader is None:
         return []
-    since_ns = max(facts.now_ns - DROPOUTS_NS, facts.state.leaderships[-1].since_ns)
-    spans = facts.state.role_spans.get(node, ())[-_MAX_SPANS:]
+    since_ns = max(context.now_ns - DROPOUTS_NS, context.state.leaderships[-1].since_ns)
+    spans = context.state.role_spans.get(node, ())[-_MAX_SPANS:]
     return [
         span.since_ns
         for before, span, after in zip(spans, spans[1:], spans[2:], strict=False)
         if span.since_ns > since_ns
         and (before.role, span.role, after.role) == (Role.FOLLOWER, Role.CANDIDATE, Role.FOLLOWER)
-        and after.term in (None, facts.leadership.term)
+        and after.term in (None, context.leadership.term)
     ]

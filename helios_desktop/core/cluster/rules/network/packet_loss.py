@@ -5,25 +5,30 @@ Fires if a fraction of the leader's requests keeps failing, or if a follower bri
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.health.round_trips import LASTS_NS, failed_share, find_intervals, lossy_intervals
+from helios_desktop.core.cluster.health.round_trips import (
+    MIN_DURATION_NS,
+    failed_share,
+    find_intervals,
+    lossy_intervals,
+)
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.network.blame import blame
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
-from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, takes_part
+from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, is_participating
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    if (leader := facts.leadership.leader) is not None:
-        yield from _failing_requests(facts, leader)
-        yield from _repeated_dropouts(facts, leader)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    if (leader := context.leadership.leader) is not None:
+        yield from _failing_requests(context, leader)
+        yield from _repeated_dropouts(context, leader)
 
 
-def _failing_requests(facts: RuleContext, leader: str) -> Iterator[Finding]:
+def _failing_requests(context: RuleContext, leader: str) -> Iterator[Finding]:
     bad = {}
     is_good = {}
-    for peer, intervals in find_intervals(facts.evidence, leader, facts.members).items():
+    for peer, intervals in find_intervals(context.evidence, leader, context.members).items():
         is_good[peer] = len(intervals) > 1 and not failed_share(intervals)
         if lossy := lossy_intervals(intervals):
             percent = max(1, round(100 * failed_share(intervals)))
@@ -33,24 +38,24 @@ def _failing_requests(facts: RuleContext, leader: str) -> Iterator[Finding]:
                 since_ns=lossy[0].since_ns,
                 is_probable=True,  # late responses are indistinguishable from lost ones
                 value=float(percent),
-                lingers_ns=LASTS_NS,
+                lingers_ns=MIN_DURATION_NS,
             )
-    return blame(facts, "packet_loss", bad, is_good)
+    return blame(context, "packet_loss", bad, is_good)
 
 
-def _repeated_dropouts(facts: RuleContext, leader: str) -> Iterator[Finding]:
-    found = {node: dropouts_ns(facts, node) for node in facts.evidence.valid_observers if node != leader}
-    if not any(takes_part(facts, node) and not times_ns for node, times_ns in found.items()):
+def _repeated_dropouts(context: RuleContext, leader: str) -> Iterator[Finding]:
+    found = {node: dropouts_ns(context, node) for node in context.evidence.valid_observers if node != leader}
+    if not any(is_participating(context, node) and not times_ns for node, times_ns in found.items()):
         return  # the leader itself may be stalling
     for node, times_ns in found.items():
         if len(times_ns) > 1:
             yield Finding(
                 nodes=(node,),
                 text=f"{node} keeps losing contact with {leader} for a moment.",
-                evidence=facts.evidence.valid_observers[node].report.last_report,
+                evidence=context.evidence.valid_observers[node].report.last_report,
                 since_ns=times_ns[0],
                 is_probable=True,
-                lingers_ns=facts.now_ns - times_ns[-1],
+                lingers_ns=context.now_ns - times_ns[-1],
             )
 
 

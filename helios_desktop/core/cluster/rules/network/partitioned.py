@@ -6,23 +6,23 @@ The cause is only reported as probable if there were recent symptoms of packet l
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import in_hindsight, loss, lost_members
+from helios_desktop.core.cluster.rules.lost_members import loss_finding, lost_members, retrospective_findings
 from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding, Reachability
 from helios_desktop.core.model.incident import STABLE_NS
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(facts, Reachability.PARTITIONED):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for member in lost_members(context, Reachability.PARTITIONED):
         text = f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
-        is_lossy = dropouts_ns(facts, member.id) or facts.recent(member.id, "packet_loss", STABLE_NS)
+        is_lossy = dropouts_ns(context, member.id) or context.recent(member.id, "packet_loss", STABLE_NS)
         # If a stalled commit index is the only symptom, the cause may be a hung disk instead.
-        leader = facts.leadership.leader
-        evidence = facts.evidence
+        leader = context.leadership.leader
+        evidence = context.evidence
         is_following = not evidence.has_peer_reports and leader is not None and evidence.leader_of(member.id) == leader
-        yield loss(member, text, is_probable=bool(is_lossy) or is_following)
-    yield from in_hindsight(facts, "partitioned")
+        yield loss_finding(member, text, is_probable=bool(is_lossy) or is_following)
+    yield from retrospective_findings(context, "partitioned")
 
 
 RULE = Rule(

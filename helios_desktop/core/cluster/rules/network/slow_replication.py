@@ -34,9 +34,9 @@ def slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns: 
     return Finding(text=text, evidence=evidence, since_ns=since_ns, detail=f"round trips of {took}", value=ms)
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    leader = facts.leadership.leader or ""
-    links = find_intervals(facts.evidence, leader, facts.members)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    leader = context.leadership.leader or ""
+    links = find_intervals(context.evidence, leader, context.members)
     bad = {}
     for peer, intervals in links.items():
         if slow := slow_intervals(intervals):
@@ -47,7 +47,7 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
     # A link that is only just below the threshold does not rule out the leader as the cause.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
     is_good = {peer: is_fast(intervals, good_ms) for peer, intervals in links.items()}
-    return blame(facts, "slow_replication", bad, is_good)
+    return blame(context, "slow_replication", bad, is_good)
 
 
 RULE = Rule(

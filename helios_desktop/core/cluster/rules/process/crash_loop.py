@@ -18,10 +18,10 @@ _STEADY_NS: Final = 20 * NS
 """Minimum uptime that ends a crash loop. Extended to twice the mean restart interval, up to `RESTART_PAUSE_NS`."""
 
 
-def find_loops(facts: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Finding]:
+def find_loops(context: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Finding]:
     """Yield a finding for each member that has restarted at least `needed` times recently and is not yet stable."""
-    for node, member in facts.members.items():
-        restarts = recent_restarts(facts, node)
+    for node, member in context.members.items():
+        restarts = recent_restarts(context, node)
         if len(restarts) < needed:
             continue
 
@@ -30,8 +30,8 @@ def find_loops(facts: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterato
         interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
         lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), RESTART_PAUSE_NS)
 
-        is_down_again = member.is_lost and (member.since_ns or facts.now_ns) - last.at_ns <= RESTART_PAUSE_NS
-        if is_down_again or facts.now_ns - last.at_ns < lingers_ns:
+        is_down_again = member.is_lost and (member.since_ns or context.now_ns) - last.at_ns <= RESTART_PAUSE_NS
+        if is_down_again or context.now_ns - last.at_ns < lingers_ns:
             count = len(restarts)
             text = f"{node} was restarted {count} times within {CRASH_LOOP_NS // NS // 60} minutes."
             detail = f"{count} restarts"
@@ -46,12 +46,12 @@ def find_loops(facts: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterato
             )
 
 
-def recent_restarts(facts: RuleContext, node: str) -> list[MemberChange]:
+def recent_restarts(context: RuleContext, node: str) -> list[MemberChange]:
     """Return the member's restarts within `CRASH_LOOP_NS` and since its last stable run, oldest first."""
     # Freeze the window while another restart is expected. Otherwise, a slow loop would resolve before each crash.
-    latest = changes(facts, "restarted", RESTART_PAUSE_NS, node)
-    waited_ns = facts.now_ns - latest[-1].at_ns if latest else 0
-    restarts = changes(facts, "restarted", CRASH_LOOP_NS + waited_ns, node)
+    latest = changes(context, "restarted", RESTART_PAUSE_NS, node)
+    waited_ns = context.now_ns - latest[-1].at_ns if latest else 0
+    restarts = changes(context, "restarted", CRASH_LOOP_NS + waited_ns, node)
 
     for index in range(len(restarts) - 1, 0, -1):
         if restarts[index].after_ns - restarts[index - 1].at_ns > RESTART_PAUSE_NS:
@@ -80,7 +80,7 @@ RULE = Rule(
         ),
         Step("Check whether its disk is full, or a liveness probe is restarting it.", command=ON_HOST + "df -h"),
     ),
-    doubt="Restarts on purpose look the same.",
+    caveat="Restarts on purpose look the same.",
     review=(
         Step(
             "Read the log of {node} before each restart.",

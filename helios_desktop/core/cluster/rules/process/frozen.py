@@ -7,25 +7,27 @@ a freeze.
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import in_hindsight, loss, lost_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, is_back
+from helios_desktop.core.cluster.rules.lost_members import loss_finding, lost_members, retrospective_findings
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, has_recovered
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import Cause
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(facts):
-        observer = facts.evidence.observers.get(member.id)
-        if observer and observer.connection.cause is Cause.NO_RESPONSE and not _is_starting(facts, member.id):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for member in lost_members(context):
+        observer = context.evidence.observers.get(member.id)
+        if observer and observer.connection.cause is Cause.NO_RESPONSE and not _is_starting(context, member.id):
             text = f"{member.id} does not refuse connections, but does not respond."
-            yield loss(member, text, is_probable=True, clue=Clue(kind="frozen", message=observer.connection.changed))
-    yield from in_hindsight(facts, "frozen")
+            yield loss_finding(
+                member, text, is_probable=True, clue=Clue(kind="frozen", message=observer.connection.changed)
+            )
+    yield from retrospective_findings(context, "frozen")
 
 
-def _is_starting(facts: RuleContext, node: str) -> bool:
+def _is_starting(context: RuleContext, node: str) -> bool:
     """Return whether the member's process had exited, in which case a new one may still be starting up."""
-    return any(facts.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
+    return any(context.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
 
 
 RULE = Rule(
@@ -57,5 +59,5 @@ RULE = Rule(
     ),
     explains=SILENCE,
     refutes={"stopped", "unreachable"},
-    can_see=is_back,
+    can_see=has_recovered,
 )

@@ -6,8 +6,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant, is_back
+from helios_desktop.core.cluster.rules.lost_members import loss_finding, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant, has_recovered
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import LOST_CLUE, Clue
 from helios_desktop.core.model.observation import FAILED, Cause
@@ -17,8 +17,8 @@ _WITHOUT_STATUS: Final = "The gateway answers, but gets no status from the node"
 _UNANSWERED: Final = "The node or its gateway is down, or cut off"
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(facts):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for member in lost_members(context):
         if (silence := member.silence) is None:
             continue
         node = member.id
@@ -33,23 +33,23 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
         else:
             detail = _UNANSWERED
             clue_text = f"Connection to {node} failed."
-        found = loss(member, f"{node} is not responding. {detail}.")
+        found = loss_finding(member, f"{node} is not responding. {detail}.")
         failure = [Clue(kind=kind, node=node, text=clue_text, message=found.evidence)] if found.evidence else []
         yield replace(found, detail=detail, clues=(*failure, Clue(kind=LOST_CLUE, node=node)))
 
 
-def _responds(facts: RuleContext, node: str) -> bool:
+def _responds(context: RuleContext, node: str) -> bool:
     """Return whether the member is back or its server responds in some way, even if only to reject the login."""
-    if is_back(facts, node):
+    if has_recovered(context, node):
         return True
-    observer = facts.evidence.observers.get(node)
+    observer = context.evidence.observers.get(node)
     if observer is None or not observer.is_excused:
         return False
 
     connection = observer.connection
     if connection.failure is Cause.BAD_CREDENTIALS:
         # If the others stop reporting too, the password is wrong everywhere, and may never have been sent here.
-        reported_ns = (other.report.reported_ns for other in facts.evidence.valid_observers.values())
+        reported_ns = (other.report.reported_ns for other in context.evidence.valid_observers.values())
         return connection.phase in FAILED and max(reported_ns, default=0) > (connection.since_ns or 0)
     # With these failures, the server is never contacted.
     return connection.failure not in {Cause.UNAPPROVED, Cause.PLAIN_TEXT}

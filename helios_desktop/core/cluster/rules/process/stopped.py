@@ -6,14 +6,14 @@ from typing import Final
 from helios_desktop.core.cluster.health.member_facts import refusing_majority
 from helios_desktop.core.cluster.rules.context import RuleContext
 from helios_desktop.core.cluster.rules.lost_members import (
-    JUST_NOW_NS,
+    RECENT_RESTART_NS,
     SETTLED_NS,
     changes,
     is_closed,
-    loss,
+    loss_finding,
     lost_members,
 )
-from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, is_back
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant, has_recovered
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import REPORTED_STOP_CLUE, Clue
@@ -22,10 +22,10 @@ from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 _SILENT: Final = frozenset({Cause.NO_RESPONSE, Cause.SILENT, Cause.TIMEOUT})
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    observers = facts.evidence.observers
-    if refusing := refusing_majority(facts.evidence):
-        voters = len(facts.evidence.voters)
+def _find(context: RuleContext) -> Iterator[Finding]:
+    observers = context.evidence.observers
+    if refusing := refusing_majority(context.evidence):
+        voters = len(context.evidence.voters)
         text = f"{'All' if len(refusing) == voters else f'{len(refusing)} of {voters}'} members refuse connections."
         yield Finding(
             nodes=tuple(refusing),
@@ -36,23 +36,25 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             clues=(Clue(kind="stopped", text=text),),  # omit the caveat, since a restart may confirm the cause
         )
         return
-    for member in lost_members(facts):
+    for member in lost_members(context):
         node = member.id
         observer = observers.get(member.id)
         if observer is None or (member.silence and not observer.capabilities.is_own_process):
             continue  # it may be just the gateway that is down
         if observer.report.stopped is not None:
             clue = Clue(kind=REPORTED_STOP_CLUE, message=observer.report.stopped)
-            yield loss(member, f"The gateway of {node} reports that it is down.", clue=clue)
-        elif is_closed(observer) or _is_retrying(facts, node, observer):
+            yield loss_finding(member, f"The gateway of {node} reports that it is down.", clue=clue)
+        elif is_closed(observer) or _is_retrying(context, node, observer):
             clue = Clue(kind="stopped", message=observer.connection.changed)
-            yield loss(member, f"{node} refuses connections.", is_probable=True, clue=clue)
+            yield loss_finding(member, f"{node} refuses connections.", is_probable=True, clue=clue)
         elif _has_no_status(observer):
             text = f"The gateway of {node} responds, but has no status of it."
-            yield loss(member, text, is_probable=True, clue=Clue(kind="stopped"))
-    for change in changes(facts, "restarted", JUST_NOW_NS):
+            yield loss_finding(member, text, is_probable=True, clue=Clue(kind="stopped"))
+    for change in changes(context, "restarted", RECENT_RESTART_NS):
         # A member that was removed and added again is a new process, too.
-        if change.node in facts.members and not facts.evidence.has_joined(change.node, facts.now_ns - change.after_ns):
+        if change.node in context.members and not context.evidence.has_joined(
+            change.node, context.now_ns - change.after_ns
+        ):
             text = f"{change.node} was restarted."
             restart = observers[change.node].report.restart if change.node in observers else None
             shown = f"{change.node} has restarted. Its uptime was reset."
@@ -71,11 +73,11 @@ def _find(facts: RuleContext) -> Iterator[Finding]:
             )
 
 
-def _is_retrying(facts: RuleContext, node: str, observer: ObserverState) -> bool:
+def _is_retrying(context: RuleContext, node: str, observer: ObserverState) -> bool:
     """Return whether a reconnection attempt is in progress, in which case the previous result still applies."""
     connection = observer.connection
     is_connecting = connection.phase not in {*RECEIVING, Phase.BACKOFF} and connection.cause not in _SILENT
-    return is_connecting and facts.recent(node, "stopped") is not None
+    return is_connecting and context.recent(node, "stopped") is not None
 
 
 def _has_no_status(observer: ObserverState) -> bool:
@@ -110,12 +112,12 @@ RULE = Rule(
     why="the process{es} of {who} {probably}ended, or {its} machine{pl} went down",
     advice=(_START, _FIND_EXIT, _FIND_KILL),
     variants=_VARIANTS,
-    doubt="If the process is running, a firewall is rejecting its connections.",
+    caveat="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,
         Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
         _FIND_KILL,
     ),
     explains=SILENCE,
-    can_see=is_back,
+    can_see=has_recovered,
 )

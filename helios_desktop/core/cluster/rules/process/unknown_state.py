@@ -5,15 +5,15 @@ from collections.abc import Iterator
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.lost_members import loss_finding, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding, Reachability
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(facts, Reachability.PARTITIONED):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for member in lost_members(context, Reachability.PARTITIONED):
         if member.other_role and member.reason is not None:
-            yield replace(loss(member, member.reason.text), detail=f"state “{member.other_role}”")
+            yield replace(loss_finding(member, member.reason.text), detail=f"state “{member.other_role}”")
 
 
 RULE = Rule(

@@ -3,15 +3,15 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.context import RuleContext
-from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_back
+from helios_desktop.core.cluster.rules.lost_members import loss_finding, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_recovered
 from helios_desktop.core.model.health import Finding
 
 
-def _find(facts: RuleContext) -> Iterator[Finding]:
-    for member in lost_members(facts):
+def _find(context: RuleContext) -> Iterator[Finding]:
+    for member in lost_members(context):
         text = f"{member.id} does not respond to the others: it is down, or cut off from them."
-        yield loss(member, text)
+        yield loss_finding(member, text)
 
 
 RULE = Rule(
@@ -34,5 +34,5 @@ RULE = Rule(
             ON_HOST + "journalctl {period}",
         ),
     ),
-    can_see=is_back,
+    can_see=has_recovered,
 )

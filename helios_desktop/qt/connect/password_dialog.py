@@ -11,7 +11,7 @@ from helios_desktop.qt.widgets.dialogs import MEDIUM, ModalDialog, show_dialog
 from helios_desktop.qt.widgets.labels import make_note
 
 
-class QuestionDialog(ModalDialog):
+class PasswordDialog(ModalDialog):
     """Dialog that prompts for a non-empty password. Read `secret` after it is accepted.
 
     Args:
@@ -54,12 +54,12 @@ class QuestionDialog(ModalDialog):
         self.secret.setFocus()
 
 
-class Questions:
+class PasswordPrompter:
     """Queue that shows password prompts above `window`, one at a time."""
 
     def __init__(self, window: QWidget) -> None:
         self._window = window
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def ask(self, question: Question) -> str | None:
         """Show `question` in a dialog after any earlier questions, and wait for the user without a timeout.
@@ -67,11 +67,11 @@ class Questions:
         Returns:
             The typed password, or None if the user cancels or the window is not visible.
         """
-        async with self._turn:
+        async with self._lock:
             if not self._window.isVisible():
                 return None  # the application is about to exit
 
-            dialog = QuestionDialog(self._window, question)
+            dialog = PasswordDialog(self._window, question)
             QApplication.alert(self._window)
             try:
                 result = await show_dialog(dialog)

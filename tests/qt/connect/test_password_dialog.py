@@ -9,7 +9,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QLineEdit, QWidget
 
 from helios_desktop.core.sources.net.endpoint import Question
-from helios_desktop.qt.connect.question_dialog import QuestionDialog, Questions
+from helios_desktop.qt.connect.password_dialog import PasswordDialog, PasswordPrompter
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 from tests.support.qt import user
 from tests.support.waiting import until
@@ -24,17 +24,17 @@ class PromptDriver:
     def __init__(self) -> None:
         self.window = QWidget()
         self.window.show()
-        self._questions = Questions(self.window)
+        self._questions = PasswordPrompter(self.window)
 
     def ask(self, question: Question) -> asyncio.Future[str | None]:
         """Queue a prompt and return a future for its answer."""
         return asyncio.ensure_future(self._questions.ask(question))
 
-    def visible_dialogs(self) -> list[QuestionDialog]:
+    def visible_dialogs(self) -> list[PasswordDialog]:
         """Return the visible prompts."""
-        return [dialog for dialog in self.window.findChildren(QuestionDialog) if dialog.isVisible()]
+        return [dialog for dialog in self.window.findChildren(PasswordDialog) if dialog.isVisible()]
 
-    async def dialog(self) -> QuestionDialog:
+    async def dialog(self) -> PasswordDialog:
         """Wait for a prompt and return it. Fail if more than one is visible."""
         await until(lambda: bool(self.visible_dialogs()))
         (dialog,) = self.visible_dialogs()

@@ -71,21 +71,21 @@ class TimeScale(NamedTuple):
         return min(max(at_ns, self.since_ns), self.until_ns)
 
 
-def time_ticks(start_s: float, end_s: float, room_s: float, zone: Zone, now_s: float = 0) -> dict[float, str]:
+def time_ticks(start_s: float, end_s: float, spacing_s: float, zone: Zone, now_s: float = 0) -> dict[float, str]:
     """Return time axis labels at round times. Midnight is labelled with the date.
 
     Args:
         start_s: The start of the axis, in seconds since the epoch.
         end_s: The inclusive end of the axis.
-        room_s: The approximate minimum distance between two ticks.
+        spacing_s: The approximate minimum distance between two ticks.
         zone: The time zone, or `TimeStyle.RELATIVE` for distances from `now_s`.
         now_s: The origin of relative ticks; otherwise unused.
 
     Returns:
         The labels by their time in seconds since the epoch, oldest first.
     """
-    room_s = max(room_s, (end_s - start_s) / _MAX_TICKS, 1 if zone is TimeStyle.RELATIVE else 0)
-    step_s = next((step for step in _STEPS_S if step >= room_s), math.ceil(room_s / _STEPS_S[-1]) * _STEPS_S[-1])
+    spacing_s = max(spacing_s, (end_s - start_s) / _MAX_TICKS, 1 if zone is TimeStyle.RELATIVE else 0)
+    step_s = next((step for step in _STEPS_S if step >= spacing_s), math.ceil(spacing_s / _STEPS_S[-1]) * _STEPS_S[-1])
 
     def multiples(origin_s: float) -> list[float]:
         first = math.ceil((start_s - origin_s) / step_s)
@@ -170,12 +170,12 @@ class AxisRange(NamedTuple):
             return float(self.low * (self.top / self.low) ** share)
         return self.low + share * (self.top - self.low)
 
-    def ticks(self, text: Callable[[float], str], most: int = 3) -> list[tuple[float, str]]:
+    def ticks(self, text: Callable[[float], str], max_ticks: int = 3) -> list[tuple[float, str]]:
         """Return the height (0 at the bottom, 1 at the top) and label of each grid line, from the top down.
 
         Args:
             text: Formats a value. All labels share one unit, which a linear scale shows only at the top.
-            most: Approximate number of ticks on a log scale. A linear scale always has three lines.
+            max_ticks: Approximate number of ticks on a log scale. A linear scale always has three lines.
         """
         if self.is_log:
             decades = round(math.log10(self.top / self.low))
@@ -184,7 +184,7 @@ class AxisRange(NamedTuple):
             factor, unit = _unit_of(text, middle if base_unit else 1)
 
             ticks = []
-            for power in range(decades, -1, -math.ceil(decades / max(1, most - 1))):
+            for power in range(decades, -1, -math.ceil(decades / max(1, max_ticks - 1))):
                 label = "0" if self.has_zero and power == 0 else amount_text(self.low * 10**power * factor, unit)
                 ticks.append((power / decades, label))
             return ticks

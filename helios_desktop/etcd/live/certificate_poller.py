@@ -16,7 +16,7 @@ EXPIRED_CERTIFICATE_PERIOD_NS: Final = 4 * NS
 _log = logging.getLogger(__name__)
 
 
-class CertificateWatch:
+class CertificatePoller:
     """Poller for the expiry time of one member's certificate."""
 
     def __init__(self, name: str, now_ns: Callable[[], int]) -> None:
