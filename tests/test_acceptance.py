@@ -25,8 +25,8 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.subscriptions.toggles import TopicSwitch
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import Topic
-from tests.support.qt.app import export, open_window, plain, program_in, timeline
-from tests.support.qt.user import choose, click, fill, opened, press
+from tests.support.qt.app import collapse_whitespace, export, make_cluster_manager, open_window, timeline_text
+from tests.support.qt.user import choose, click, fill, press, wait_for_child
 from tests.support.spec_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, SpecServer, spec_server
 from tests.support.waiting import until
 
@@ -36,7 +36,7 @@ LOG_PREFIX_LENGTH = len("2024/01/15 10:30:00 ")
 @pytest.fixture
 async def manager(tmp_path: Path) -> AsyncIterator[ClusterManager]:
     """Run the app's backend in a temporary directory, without a keyring."""
-    manager = program_in(tmp_path)
+    manager = make_cluster_manager(tmp_path)
     yield manager
     await manager.fleet.end()
 
@@ -54,7 +54,7 @@ async def server(window: MainWindow) -> AsyncIterator[SpecServer]:
     """Start a gateway and connect to it through the Connect dialog."""
     async with spec_server() as server:
         click(window.start_page.connect_)
-        dialog = await opened(window, ConnectDialog)
+        dialog = await wait_for_child(window, ConnectDialog)
         fill(dialog.form.address, server.url)
         fill(dialog.form.username, USERNAME)
         fill(dialog.form.password, PASSWORD)
@@ -72,7 +72,7 @@ def open_node_details(window: MainWindow, node: str) -> str:
     """Click a node's card and return the text of its details panel."""
     click(window.panels.nodes.cards[node])
     window.throttle.refresh()
-    return plain(window.panels.node.text.toPlainText())
+    return collapse_whitespace(window.panels.node.text.toPlainText())
 
 
 async def push_examples(server: SpecServer, window: MainWindow) -> None:
@@ -111,8 +111,8 @@ async def test_demo_failover(window: MainWindow, manager: ClusterManager) -> Non
     old_leader = window.view.health.leader
     click(panels.demo.leader)
     await until(lambda: headline(window) == f"{old_leader} is down")
-    await until(lambda: f"{old_leader}, the leader, is down" in timeline(window))
-    await until(lambda: f"{window.view.health.leader} became leader" in timeline(window))
+    await until(lambda: f"{old_leader}, the leader, is down" in timeline_text(window))
+    await until(lambda: f"{window.view.health.leader} became leader" in timeline_text(window))
 
 
 async def test_demo_start_failure_shows_error(window: MainWindow, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -131,11 +131,11 @@ async def test_all_message_fields_are_shown(server: SpecServer, window: MainWind
     await push_examples(server, window)
 
     # Events appear in the timeline.
-    await until(lambda: "became leader, term 6" in timeline(window))
-    assert "node1 took a snapshot at index 1000: 1.05 MB in 150 ms" in timeline(window)
-    assert "node4 was added to the cluster (address localhost:8004)" in timeline(window)
-    assert "node1 reported an error: Failed to retrieve cluster status" in timeline(window)
-    assert "stopped" not in timeline(window)
+    await until(lambda: "became leader, term 6" in timeline_text(window))
+    assert "node1 took a snapshot at index 1000: 1.05 MB in 150 ms" in timeline_text(window)
+    assert "node4 was added to the cluster (address localhost:8004)" in timeline_text(window)
+    assert "node1 reported an error: Failed to retrieve cluster status" in timeline_text(window)
+    assert "stopped" not in timeline_text(window)
 
     # The first graph shows latency.
     await until(lambda: bool(panels.charts.graphs[0].lines))
@@ -197,7 +197,7 @@ async def test_all_message_fields_are_exported(server: SpecServer, window: MainW
 
     # CSV: each row has a human-readable summary.
     csv_text = await export(window, Format.CSV, tmp_path / "events.csv")
-    summaries = {row["type"]: plain(row["summary"]) for row in csv.DictReader(csv_text.splitlines())}
+    summaries = {row["type"]: collapse_whitespace(row["summary"]) for row in csv.DictReader(csv_text.splitlines())}
     assert summaries.keys() >= EXAMPLES.keys()
     assert summaries["state_change"] == "node1 became leader, term 6"
 

@@ -30,7 +30,7 @@ from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 from tests.replays.lab.replay import RECORDINGS, read_run
-from tests.support.reducer_driver import captured
+from tests.support.reducer_driver import load_capture
 
 ROOT: Final = Path(__file__).parents[2]
 RELEASES: Final = ROOT / "tests" / "fixtures" / "releases"
@@ -88,7 +88,7 @@ def _write_recordings(folder: Path) -> list[Path]:
     since_ns = etcd.truth.zero_ns - 8 * NS
     save(folder / "etcd.helios", folder / "etcd-part.helios", created_ns, since_ns=since_ns)
     capture = tests / "fixtures" / "captures" / "leader_stopped_election_upstream_wiring.jsonl"
-    _write_recording(folder / "helios.helios", captured(capture))
+    _write_recording(folder / "helios.helios", load_capture(capture))
     demo = ("--demo", "--seed", "1", "--random-faults", "--speed", "30", "--for", "6")
     assert main(("record", *demo, "--out", str(folder / "demo.helios"))) == 0
     return sorted(folder.glob("*.helios"))

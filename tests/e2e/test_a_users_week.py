@@ -48,7 +48,7 @@ from helios_desktop.core.timeline.row import Row, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.helios_days import zero_page
+from tests.support.long_history import zero_page
 from tests.support.spec_server import PASSWORD, USERNAME, SpecServer, spec_server
 from tests.support.timelines import rows_of
 from tests.support.waiting import until

@@ -18,7 +18,7 @@ import aiohttp
 import pytest
 import trustme
 
-from tests.support.gateway import close_of, is_alive
+from tests.support.gateway import is_alive, receive_close
 from tests.support.systems import linux_systemd
 from tests.support.waiting import DEADLINE_S
 
@@ -283,7 +283,7 @@ async def test_first_account_disables_the_demo_accounts_of_a_process(machine: Ma
     async with machine.serving() as process:
         ws = await process.open()
         machine.add_account("root", "correct horse battery", "--role", "admin")
-        assert (await close_of(ws))[0] == 4403
+        assert (await receive_close(ws))[0] == 4403
         assert await process.log_in() == 401
         await (await process.open({"username": "root", "password": "correct horse battery"})).close()
 

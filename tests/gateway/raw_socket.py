@@ -7,7 +7,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Any, Self
 
-from tests.support.gateway import Served
+from tests.support.gateway import RunningGateway
 
 MASK = b"\x01\x02\x03\x04"
 
@@ -23,7 +23,7 @@ class RawSocket:
     @classmethod
     async def open(
         cls,
-        served: Served,
+        served: RunningGateway,
         query: str = "",
         receive_bytes: int = 1 << 16,
         extensions: str = "",

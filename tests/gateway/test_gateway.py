@@ -15,7 +15,7 @@ import pytest
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_gateway.admission.connections import Port, PortError
 from tests.support.etcd.cluster import free_port
-from tests.support.gateway import next_of, serving
+from tests.support.gateway import receive_message, serving
 from tests.support.systems import bare_environment, posix_processes
 from tests.support.waiting import until
 
@@ -84,16 +84,16 @@ async def test_closed_port_closes_only_its_own_sockets() -> None:
             return served.http.ws_connect(f"{ports[node].url}/ws/cluster?node={names}", headers=served.headers)
 
         async with open_at("node1", "node2") as node1_port_ws, open_at("node2", "node1") as node2_port_ws:
-            await next_of(node1_port_ws, "status")
-            await next_of(node2_port_ws, "status")
+            await receive_message(node1_port_ws, "status")
+            await receive_message(node2_port_ws, "status")
             await served.fault(fault="stop", node="node2")
             async with asyncio.timeout(60):
                 async for _ in node2_port_ws:
                     pass
             assert node2_port_ws.close_code == 1001
-            await next_of(node1_port_ws, "error")
+            await receive_message(node1_port_ws, "error")
             await node1_port_ws.send_str('{"type":"ping"}')
-            await next_of(node1_port_ws, "pong")
+            await receive_message(node1_port_ws, "pong")
 
 
 async def test_busy_port_is_retried_and_logged_once(

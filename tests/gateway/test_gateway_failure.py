@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from helios_gateway.backend import Notice
-from tests.support.gateway import close_of, serving
+from tests.support.gateway import receive_close, serving
 
 
 async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCaptureFixture) -> None:
@@ -18,5 +18,5 @@ async def test_failed_task_is_logged_and_closes_all_sockets(caplog: pytest.LogCa
         served.gateway.cluster.listen(break_down)
         async with asyncio.timeout(60):
             await served.gateway.failed.wait()
-        await close_of(ws)
+        await receive_close(ws)
     assert "a server task failed" in caplog.text

@@ -14,7 +14,7 @@ from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
-from tests.support.recordings import journal, written
+from tests.support.recordings import record_failover, wait_until_written
 from tests.support.window import main_window
 
 for _wait in (QtBot.waitUntil, QtBot.waitSignal):
@@ -70,8 +70,8 @@ async def window(hidden_window: MainWindow) -> MainWindow:
 @pytest.fixture
 async def recorded(qapp: QApplication, tmp_path: Path) -> AsyncIterator[FakeCluster]:
     """Yield a live, recorded cluster in which node2 took over from node1 twenty seconds ago."""
-    cluster = await journal(tmp_path / "demo.journal")
-    await written(cluster)
+    cluster = await record_failover(tmp_path / "demo.journal")
+    await wait_until_written(cluster)
     yield cluster
     await cluster.monitor.close_recording()
 

@@ -4,7 +4,7 @@ from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.qt.graphs import drawn
+from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.steps import is_loaded
 from tests.support.waiting import until
 
@@ -22,5 +22,5 @@ async def settle(window: MainWindow) -> None:
         await window.view.navigator._tasks.wait()
         window.throttle.refresh()
         await charts.tasks.wait()
-        await until(lambda: not drawn(charts).is_loading and is_loaded(window.panels.timeline))
+        await until(lambda: not ensure_drawn(charts).is_loading and is_loaded(window.panels.timeline))
         QApplication.sendPostedEvents()

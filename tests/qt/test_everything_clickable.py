@@ -33,7 +33,7 @@ from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost
 from tests.support.qt import user
 from tests.support.qt.steps import is_loaded
-from tests.support.recordings import NODES, open_recorder, replay_of_copy, written
+from tests.support.recordings import NODES, open_recorder, replay_of_copy, wait_until_written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
@@ -221,7 +221,7 @@ async def dead_controls(
         await cluster.run(40)
 
     async def visit(state: str) -> Visit:
-        await written(cluster.fake)
+        await wait_until_written(cluster.fake)
         new_visit = Visit(Path(mkdtemp(dir=tmp_path)), cluster.fake)
         await new_visit.open(qapp)
         await new_visit.enter(state)

@@ -18,10 +18,10 @@ from helios_desktop.qt.navigator import UNREADABLE, Navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, FakeDemo, FakeHost, SpyMonitor, open_cluster, show
-from tests.support.qt.graphs import drawn
-from tests.support.qt.steps import arrived, click_event
-from tests.support.qt.user import choose_action, click, opened, press
-from tests.support.recordings import events_of, go_on, written
+from tests.support.qt.graphs import ensure_drawn
+from tests.support.qt.steps import click_event, wait_for_selection
+from tests.support.qt.user import choose_action, click, press, wait_for_child
+from tests.support.recordings import advance_cluster, events_of, wait_until_written
 from tests.support.systems import linux_proc
 from tests.support.waiting import until
 
@@ -43,7 +43,7 @@ async def window(fake: FakeCluster, demo: FakeDemo, window: MainWindow) -> MainW
 async def paused_window(window: MainWindow, fake: FakeCluster) -> MainWindow:
     """Give the same, gone back to the middle of the second run."""
     window.view.navigator.select_time(fake.now_ns - 30 * NS)
-    await arrived(window)
+    await wait_for_selection(window)
     return window
 
 
@@ -101,7 +101,7 @@ async def test_selection_survives_time_but_not_cluster_change(window: MainWindow
     await click_event(window, loss_event)
     await until(lambda: chosen() == (loss_event, "leader_lost"))
     window.view.navigator.select_time(fake.now_ns - 30 * NS)
-    await arrived(window)
+    await wait_for_selection(window)
     await until(lambda: chosen() == (loss_event, "leader_lost"))
     assert window.view.now_ns == fake.now_ns - 30 * NS
     await click_event(window, election_event)
@@ -189,7 +189,7 @@ async def test_file_is_held_open_only_while_a_time_is_selected(fake: FakeCluster
 async def test_recent_time_is_selectable_before_flush(fake: FakeCluster) -> None:
     navigator = Navigator()
     navigator.show(open_cluster(fake.monitor))
-    go_on(fake, 4, leader="node3", term=6)
+    advance_cluster(fake, 4, leader="node3", term=6)
     navigator.select_time(fake.now_ns - NS)
     await until(lambda: navigator.selected and navigator.selected.state)
     selection = navigator.selected
@@ -203,15 +203,15 @@ async def test_recent_time_is_selectable_before_flush(fake: FakeCluster) -> None
 @pytest.mark.slow
 async def test_arrow_keys_select_a_time_and_leave_the_range(paused_window: MainWindow) -> None:
     view = paused_window.view
-    graphs = drawn(paused_window.panels.charts)
+    graphs = ensure_drawn(paused_window.panels.charts)
     graphs.setFocus()
     paused_window.throttle.refresh()
     before_ns = view.now_ns
     visible = graphs.visible_ns()
     QTest.keyClick(graphs, Qt.Key.Key_Left)
-    await arrived(paused_window)
+    await wait_for_selection(paused_window)
     assert (view.now_ns < before_ns) is True
-    assert drawn(graphs).visible_ns() == visible
+    assert ensure_drawn(graphs).visible_ns() == visible
 
 
 @pytest.mark.slow
@@ -308,7 +308,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
 ) -> None:
     show(window.view, None)
     click(window.start_page.recording)
-    dialog = await opened(window, QFileDialog)
+    dialog = await wait_for_child(window, QFileDialog)
     path = tmp_path / "a.helios"
     path.write_bytes(b"")
     dialog.setDirectory(str(tmp_path))
@@ -322,7 +322,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
 
 @pytest.mark.slow
 async def test_replay_error_is_shown_and_live_continues(paused_window: MainWindow, fake: FakeCluster) -> None:
-    path = await written(fake)
+    path = await wait_until_written(fake)
     await fake.monitor.close_recording()
     show(paused_window.view, await open_replay(path, fake.monitor.config))
     spoil(path)

@@ -24,8 +24,8 @@ from tests.qt.scenes import check_picture, check_scene, check_text, scene_lines
 from tests.qt.settling import settle
 from tests.support.fakes import START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import place, tip
-from tests.support.recordings import NODES, begin, written
+from tests.support.qt.graphs import hover_tooltip, pixel_at_time
+from tests.support.recordings import NODES, start_recorded_cluster, wait_until_written
 from tests.support.reports import real_recording
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="other systems draw and measure letters differently")
@@ -59,7 +59,7 @@ def report(fake: FakeCluster, seconds: int, leader: str = "node2", slow_ms: floa
 @pytest.fixture
 async def night(hidden_window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluster]:
     """Show a cluster with a lost leader, an election, repeated errors, snapshots and a spike."""
-    fake = await begin(tmp_path / "night.journal")
+    fake = await start_recorded_cluster(tmp_path / "night.journal")
     for node in NODES:
         fake.phase(node, Phase.LIVE)
         fake.sent_subscribe(node, ALL_TOPICS)
@@ -77,7 +77,7 @@ async def night(hidden_window: MainWindow, tmp_path: Path) -> AsyncIterator[Fake
     report(fake, 10, slow_ms=900)
     report(fake, 30)
     fake.wait(1)
-    await written(fake)
+    await wait_until_written(fake)
     hidden_window.view.set_appearance(DARK, TimeStyle.UTC)
     hidden_window.resize(1_280, 800)
     hidden_window.show()
@@ -115,9 +115,9 @@ def click_row(window: MainWindow, fragment: str) -> None:
 async def test_from_a_spike_to_its_message(window: MainWindow) -> None:
     charts = window.panels.charts
     await check(window, "first")
-    user.click(charts, place(charts, SPIKE_S, 150))
+    user.click(charts, pixel_at_time(charts, SPIKE_S, 150))
     await settle(window)
-    user.point(charts, place(charts, START_S + 80, 150))
+    user.point(charts, pixel_at_time(charts, START_S + 80, 150))
     await check(window, "pointer", keeps_pointer=True)
     table = charts.labels.tables[0]
     user.point(table)
@@ -147,7 +147,7 @@ async def test_selection_survives_new_rows_and_export(window: MainWindow, night:
     user.click(header.chips.more)
     check_menu("chip-menu").close()
     user.click(header.export)
-    dialog = await user.opened(window, ExportDialog)
+    dialog = await user.wait_for_child(window, ExportDialog)
     user.fill(dialog.path, "night.csv")
     user.press(dialog, "Tab")
     await settle(window)
@@ -181,11 +181,11 @@ async def test_node_range_and_past_incident(window: MainWindow) -> None:
     await check(window, "node")
     user.click(window.panels.nodes.cards["node3"])
     await settle(window)
-    user.click(charts, place(charts, SPIKE_S, 150), user.RIGHT)
+    user.click(charts, pixel_at_time(charts, SPIKE_S, 150), user.RIGHT)
     check_menu("context-menu").close()
     user.click(window.panels.header.range)
     user.choose(check_menu("range-menu"), "From")
-    dialog = await user.opened(window, RangeDialog)
+    dialog = await user.wait_for_child(window, RangeDialog)
     check_scene("range", dialog)
     user.press(dialog, "Esc")
     click_row(window, "the leader")
@@ -227,7 +227,9 @@ class Tour:
         charts = self.window.panels.charts
         top = round(charts.drawn[0].area.top()) if charts.drawn else round(charts.axis_area.top())
         for y in range(12, top + 20, 16):
-            tips = (tip(charts, QPoint(charts.gutter + x, y)) for x in range(5, round(charts.scale.width_px), 90))
+            tips = (
+                hover_tooltip(charts, QPoint(charts.gutter + x, y)) for x in range(5, round(charts.scale.width_px), 90)
+            )
             self.lines += [f"tip: {text!r}" for text in dict.fromkeys(tips) if f"tip: {text!r}" not in self.lines]
         user.point(self.window.panels.header.cluster)
 
@@ -257,7 +259,7 @@ async def test_tour_of_the_graphs(window: MainWindow) -> None:
     charts = window.panels.charts
     await tour.after("start")
     tour.point_everywhere()
-    user.click(charts, place(charts, SPIKE_S, 150))
+    user.click(charts, pixel_at_time(charts, SPIKE_S, 150))
     user.point(window.panels.header.cluster)
     await tour.press("Left", "Right", "Ctrl+C", "Esc", "+", "Shift+Left", "-", "Esc")
     for title in ("Enlarge", "Show all", "Move down", "Remove"):

@@ -20,7 +20,7 @@ from tests.qt.settling import settle
 from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.fakes import FakeCluster, show
 from tests.support.qt import user
-from tests.support.reports import opening, record, report, sentences
+from tests.support.reports import event_row_texts, record, report, summary_paragraphs
 from tests.tiers import slow_except
 
 STORIES: Final = {
@@ -75,4 +75,6 @@ async def test_story_of_a_real_incident(hidden_window: MainWindow, tmp_path: Pat
         lines += ["", f"## At {second} s", *await read_window(window)]
     page = report(record(tmp_path / "run.helios", recording.observations))
     notes = [element.text for kind in ("why", "blind") for element in page.all("p", class_=kind)]
-    check_text(f"story-{name}", [*lines, "", "## Report", *opening(page).values(), *notes, *sentences(page)])
+    check_text(
+        f"story-{name}", [*lines, "", "## Report", *summary_paragraphs(page).values(), *notes, *event_row_texts(page)]
+    )

@@ -20,7 +20,7 @@ from helios_desktop.service.service import GatewayService, SystemdNotifier
 from helios_gateway.http.health import STALL_TIMEOUT_S
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.service.running_service import Manager, running
-from tests.support.gateway import close_of, ping
+from tests.support.gateway import ping, receive_close
 from tests.support.systems import linux_systemd, posix_processes
 from tests.support.waiting import until
 
@@ -43,7 +43,7 @@ async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None
         sockets = [await item.open() for _ in range(3)]
         os.kill(os.getpid(), signal.SIGTERM)
         for websocket in sockets:
-            assert await close_of(websocket) == (1001, "the server is stopping")
+            assert await receive_close(websocket) == (1001, "the server is stopping")
             await websocket.close()
         assert await asyncio.wait_for(item.ending, 60) is True
 
@@ -121,7 +121,7 @@ async def test_revoking_read_access_closes_non_admin_sockets() -> None:
         assert await ping(watching) == "pong"
         item.result.append(Config())
         item.service.reload()
-        assert (await close_of(watching))[0] == 4403
+        assert (await receive_close(watching))[0] == 4403
         assert await ping(websocket) == "pong"
         await watching.close()
         await websocket.close()

@@ -76,7 +76,7 @@ class Page:
 
 
 @asynccontextmanager
-async def browsing(profile: Path) -> AsyncIterator[Page]:
+async def open_browser(profile: Path) -> AsyncIterator[Page]:
     """Start Chromium with the given profile directory and yield a blank page."""
     # Chromium refuses to run as root unless its sandbox is disabled.
     options = [*_OPTIONS, *(["--no-sandbox"] if hasattr(os, "geteuid") and os.geteuid() == 0 else [])]

@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import Cause, Kind, Observation, Phas
 from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import PING_FRAME
 from tests.support.fakes import NS, FakeCluster
-from tests.support.reducer_driver import START_S, captured
+from tests.support.reducer_driver import START_S, load_capture
 
 CAPTURES: Final = Path(__file__).parents[1] / "fixtures" / "captures"
 GATEWAYS: Final = {"node-1": "10.20.0.11:8443", "node-2": "10.20.0.12:8443", "node-3": "10.20.0.13:8443"}
@@ -35,7 +35,7 @@ ANSWERS: Final = json.loads((CAPTURES / "rest_leader.json").read_text("utf-8"))
 
 def replay(fake: FakeCluster, capture: str, observer: str, until_s: float) -> None:
     """Replay the first `until_s` seconds of a single-gateway capture as `observer`, adding pings and pongs."""
-    for observation in captured(CAPTURES / capture):
+    for observation in load_capture(CAPTURES / capture):
         at_s = observation.received_ns / NS - START_S
         if at_s > until_s:
             break

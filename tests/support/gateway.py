@@ -18,7 +18,7 @@ from tests.support.waiting import DEADLINE_S
 
 Socket: TypeAlias = "aiohttp.ClientWebSocketResponse[bool]"
 
-SLOW = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
+QUIET_LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02)
 """Limits with intervals so long that no periodic message is sent during a test."""
 
 
@@ -34,7 +34,7 @@ class Clock:
 
 
 @dataclass
-class Served:
+class RunningGateway:
     """A running gateway and an HTTP client session for it."""
 
     gateway: Gateway
@@ -78,11 +78,11 @@ async def serving(
     seed: int = 1,
     is_stable: bool = True,
     accounts: Accounts = DEMO_ACCOUNTS,
-    limits: Limits = SLOW,
+    limits: Limits = QUIET_LIMITS,
     speed: float = 0.0,
     is_logged_in: bool = True,
     **options: Any,
-) -> AsyncIterator[Served]:
+) -> AsyncIterator[RunningGateway]:
     """Run a gateway for a simulated cluster. `options` sets fields of `AccessRules` and `GatewayOptions`.
 
     The simulation is paused unless `speed` is given, so a slow test does not receive unrelated messages.
@@ -93,7 +93,7 @@ async def serving(
     gateway_options = {"port": 0, "rules": rules, "limits": limits, "now_ns": clock, **options}
     gateway = Gateway({"": cluster}, GatewayOptions(accounts, **gateway_options))
     async with gateway.serving(), aiohttp.ClientSession() as http:
-        served = Served(gateway, gateway.ports["node1"].url, http, clock)
+        served = RunningGateway(gateway, gateway.ports["node1"].url, http, clock)
         if is_logged_in:
             await served.log_in()
         yield served
@@ -106,7 +106,7 @@ async def log_in(url: str, username: str = "admin", password: str = "admin123", 
         return str((await response.json())["token"])
 
 
-async def next_of(socket: Socket, message_type: str, **data: object) -> dict[str, Any]:
+async def receive_message(socket: Socket, message_type: str, **data: object) -> dict[str, Any]:
     """Return the next message of the given type that contains `data`, skipping all others."""
     async with asyncio.timeout(DEADLINE_S):
         while True:
@@ -131,7 +131,7 @@ async def is_alive(socket: Socket) -> bool:
     return False
 
 
-async def close_of(socket: Socket) -> tuple[int, str]:
+async def receive_close(socket: Socket) -> tuple[int, str]:
     """Read until the socket closes, and return the close code and reason."""
     async with asyncio.timeout(DEADLINE_S):
         while (frame := await socket.receive()).type is aiohttp.WSMsgType.TEXT:

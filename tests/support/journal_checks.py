@@ -44,7 +44,7 @@ def event_numbers(connection: sqlite3.Connection) -> list[int]:
     return sorted(periodic + [number for (number,) in connection.execute("SELECT id FROM event")])
 
 
-def check_whole(connection: sqlite3.Connection) -> None:
+def check_journal_integrity(connection: sqlite3.Connection) -> None:
     """Check the integrity of the database, the full-text index and the chunk headers."""
     assert connection.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
     with connection:

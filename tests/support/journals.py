@@ -84,7 +84,7 @@ def write_journal(path: Path, *runs: Iterable[Observation]) -> list[Event]:
     return [events[number] for number in sorted(events)]
 
 
-def in_memory(events: Sequence[Event], first: int = 0) -> LiveUpdate:
+def make_live_update(events: Sequence[Event], first: int = 0) -> LiveUpdate:
     """Wrap events in a `LiveUpdate`, numbering them from `first`."""
     numbered_events = list(enumerate(events, first))
     end = first + len(events)

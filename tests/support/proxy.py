@@ -39,7 +39,7 @@ async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> N
 
 
 @asynccontextmanager
-async def proxied(port: int, login: str = "") -> AsyncIterator[tuple[Proxy, str]]:
+async def running_proxy(port: int, login: str = "") -> AsyncIterator[tuple[Proxy, str]]:
     proxy = Proxy(port, login)
     server = await asyncio.start_server(proxy.serve, "127.0.0.1", 0)
     async with server:

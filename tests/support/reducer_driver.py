@@ -50,7 +50,7 @@ def latency(*peers: dict[str, Any]) -> dict[str, Any]:
     return {"aggregated": {}, "peers": {entry["peer_id"]: entry for entry in peers}}
 
 
-def real_data(node: str, state: str, term: int, commit: int, members: tuple[str, ...]) -> dict[str, Any]:
+def go_status_data(node: str, state: str, term: int, commit: int, members: tuple[str, ...]) -> dict[str, Any]:
     """Build the `data` of a Go gateway's status message, omitting optional fields."""
     is_leader = state == "Leader"
     return {
@@ -61,7 +61,7 @@ def real_data(node: str, state: str, term: int, commit: int, members: tuple[str,
     }
 
 
-def keep(events: list[Event], new_events: Iterable[Event]) -> None:
+def merge_events(events: list[Event], new_events: Iterable[Event]) -> None:
     """Append events. An event that completes an earlier one replaces it."""
     for event in new_events:
         place = len(events)
@@ -92,7 +92,7 @@ class ReducerDriver:
         self.state, events = apply_observation(before, observation)
         add_samples(self.series, before, self.state, observation)
         self.observations.append(observation)
-        keep(self.events, events)
+        merge_events(self.events, events)
         return events
 
     def wait(self, seconds: float) -> tuple[Event, ...]:
@@ -167,7 +167,7 @@ class ReducerDriver:
     ) -> tuple[Event, ...]:
         """Receive a Go gateway status (wire.md §3.1) with any extra fields. Followers omit the leader."""
         timestamp = extra_fields.pop("timestamp", None)
-        data = real_data(node or observer, state, term, commit, members) | extra_fields
+        data = go_status_data(node or observer, state, term, commit, members) | extra_fields
         stamp = {} if timestamp is None else {"timestamp": timestamp}
         return self.frame(observer, "status_update", data, **stamp)
 
@@ -223,14 +223,14 @@ def types(events: tuple[Event, ...] | list[Event]) -> list[str]:
     return [event.type for event in events if event.type not in ("status", "status_update")]
 
 
-def three_live() -> ReducerDriver:
+def three_node_driver() -> ReducerDriver:
     """Return a cluster of three members, each with its own gateway. node1 is leader in term 1."""
     driver = ReducerDriver(*THREE)
     driver.beat()
     return driver
 
 
-def captured(path: Path) -> list[Observation]:
+def load_capture(path: Path) -> list[Observation]:
     """Load a captured scenario as observations, giving each gateway its own address and adding ticks."""
     observations: list[Observation] = []
     connected_gateways: set[str] = set()
@@ -255,10 +255,10 @@ def captured(path: Path) -> list[Observation]:
     return sorted(observations, key=lambda observation: observation.received_ns)
 
 
-def played(path: Path, until_s: float = math.inf) -> ReducerDriver:
+def replay_capture(path: Path, until_s: float = math.inf) -> ReducerDriver:
     """Return a driver that has replayed the first `until_s` seconds of a captured scenario."""
     driver = ReducerDriver()
-    for observation in captured(path):
+    for observation in load_capture(path):
         if observation.received_ns <= (START_S + until_s) * NS:
             driver.see(observation)
     return driver

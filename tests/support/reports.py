@@ -43,7 +43,7 @@ def real_recording(folder: Path, name: str) -> Path:
     return record(folder / f"{name}.helios", read_recording(RECORDINGS / f"{name}.json.xz").observations)
 
 
-def record_with_a_hole(
+def record_with_gap(
     path: Path, before: Sequence[Observation], lost: Sequence[Observation], after: Sequence[Observation]
 ) -> Path:
     """Write a run with a gap in place of `lost`, and a checkpoint after the first observation following the gap."""
@@ -189,14 +189,14 @@ def section(page: Element, heading: str) -> Element:
     return next(part for part in page.all("section") if any(h2.text == heading for h2 in part.all("h2")))
 
 
-def opening(page: Element) -> dict[str, str]:
+def summary_paragraphs(page: Element) -> dict[str, str]:
     """Return the report's summary paragraphs by label, with the main heading under `Title`."""
     summary = page.one("dl", class_="opening")
     paragraphs = zip(summary.all("dt"), summary.all("dd"), strict=True)
     return {"Title": page.one("h1").text} | {label.text: paragraph.text for label, paragraph in paragraphs}
 
 
-def sentences(page: Element) -> list[str]:
+def event_row_texts(page: Element) -> list[str]:
     """Return the "What happened" rows as text: time and description, then end time and duration if present."""
     rows = [row.all("td") for table in page.all("table", class_="happened") for row in table.all("tr")[1:]]
     texts = ([cell.text for cell in row] for row in rows)

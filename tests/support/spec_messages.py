@@ -10,7 +10,7 @@ from tests.support.spec_server import EXAMPLES
 GATEWAY = "gateway:8080"
 
 
-class Guide(ReducerDriver):
+class SpecDriver(ReducerDriver):
     """A driver that receives the documented example status from node1 every 5 s."""
 
     def __init__(self, **fields: Any) -> None:
@@ -34,13 +34,13 @@ class Guide(ReducerDriver):
         return series
 
 
-def reconnect(driver: Guide, gap_s: int = 30) -> None:
+def reconnect(driver: SpecDriver, gap_s: int = 30) -> None:
     driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(gap_s)
     driver.live(GATEWAY)
 
 
-def restart(driver: Guide) -> None:
+def restart(driver: SpecDriver) -> None:
     driver.now_ns += 3 * NS
     driver.frame(GATEWAY, "uptime", {"current_uptime": "1s", "total_sessions": 6})
 

@@ -18,7 +18,7 @@ from helios_desktop.core.timeline.row import Query, Row
 from helios_desktop.core.timeline.timeline import LiveFeed, Timeline, read_timeline
 
 
-def followed(
+def build_live_timeline(
     observations: Sequence[Observation], reader: JournalReader | None = None, *, every: int = 1, capacity: int = 50_000
 ) -> Timeline:
     """Return a live timeline, updated once per `every` observations from an event log of the given capacity."""
@@ -35,7 +35,7 @@ def followed(
 
 @contextmanager
 def journal_of(observations: Sequence[Observation], path: Path) -> Iterator[JournalReader]:
-    """Yield a reader for a journal with one unfinished run. Its event IDs match those from `followed`."""
+    """Yield a reader for a journal with one unfinished run. Its event IDs match those from `build_live_timeline`."""
     began_ns = observations[0].received_ns - 1
     with closing(open_journal(path)) as connection:
         writer = Writer(connection)
@@ -48,7 +48,7 @@ def journal_of(observations: Sequence[Observation], path: Path) -> Iterator[Jour
 
 
 @contextmanager
-def recorded(observations: Sequence[Observation], path: Path) -> Iterator[Timeline]:
+def recorded_timeline(observations: Sequence[Observation], path: Path) -> Iterator[Timeline]:
     """Record the observations to `path` and yield the recording's timeline."""
     with journal_of(observations, path) as reader:
         yield read_timeline(reader)

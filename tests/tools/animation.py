@@ -30,7 +30,7 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from tests.support.qt import user
-from tests.support.qt.graphs import place
+from tests.support.qt.graphs import pixel_at_time
 from tests.support.waiting import until
 from tests.tools.pictures import highest_peak
 
@@ -91,7 +91,7 @@ async def _act(window: MainWindow, camera: Camera) -> None:
 async def _open_spike(window: MainWindow, camera: Camera, spike_s: float) -> None:
     """Click the spike, and then its value in the legend."""
     charts = window.panels.charts
-    await camera.click(charts, 2, place(charts, spike_s, round(charts.drawn[0].area.top()) + 16))
+    await camera.click(charts, 2, pixel_at_time(charts, spike_s, round(charts.drawn[0].area.top()) + 16))
     table = charts.labels.tables[0]
     await camera.click(table.viewport(), 5, table.visualRect(highest_peak(charts).siblingAtColumn(1)).center())
 

@@ -31,7 +31,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.plugins import register_plugins
 from helios_system.tasks import in_background
-from tests.support.etcd.hostile_member import ATTACKS, METRICS, Asked, honest, serving
+from tests.support.etcd.hostile_member import ATTACKS, METRICS, RawRequest, healthy_response, serving
 
 MAX_LAG_S: Final = 0.5
 MAX_GROWTH_MIB: Final = 100
@@ -43,11 +43,11 @@ async def _serve(attack: str, members: int) -> None:
     """Print the ports of a healthy and of a hostile cluster. Attack after a line on stdin, until that ends."""
     is_attacking = False
 
-    def respond(asked: Asked) -> Iterable[bytes]:
-        return ATTACKS[attack](asked) if is_attacking else honest(asked)
+    def respond(asked: RawRequest) -> Iterable[bytes]:
+        return ATTACKS[attack](asked) if is_attacking else healthy_response(asked)
 
     async with serving(respond, members) as ports:
-        ATTACKS[attack](Asked(METRICS, 0, 1, ports, 0))  # a bomb takes a while to make
+        ATTACKS[attack](RawRequest(METRICS, 0, 1, ports, 0))  # a bomb takes a while to make
         print(ports[0], flush=True)
         await asyncio.to_thread(sys.stdin.readline)
         is_attacking = True
@@ -93,7 +93,7 @@ async def _watch(attack: str, members: int, seconds: float, folder: Path) -> boo
     assert server.stdin is not None
     assert server.stdout is not None
     async with (
-        serving(honest) as (healthy_port,),
+        serving(healthy_response) as (healthy_port,),
         _recording(healthy_port, folder / "healthy.helios") as healthy,
         _recording(int(await server.stdout.readline()), folder / "hostile.helios") as hostile,
     ):

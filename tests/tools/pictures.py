@@ -38,7 +38,7 @@ from tests.support.fakes import NS, START_S, FakeCluster, FakeDemo, FakeHost
 from tests.support.qt import user
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.steps import is_loaded
-from tests.support.recordings import written
+from tests.support.recordings import wait_until_written
 from tests.support.reducer_driver import START_S as CAPTURED_S
 from tests.support.waiting import until
 from tests.support.window import main_window
@@ -80,7 +80,7 @@ async def tutorial(folder: Path, *, stops_leader: bool = False) -> FakeCluster:
     if stops_leader:
         await cluster.fault(Stop(cluster.leader))
         await cluster.run(30)
-    await written(cluster.fake)
+    await wait_until_written(cluster.fake)
     return cluster.fake
 
 

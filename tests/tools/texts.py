@@ -35,7 +35,7 @@ from tests.replays.sequences.recording import read_recording
 from tests.support.etcd import captures
 from tests.support.files import FIXTURES
 from tests.support.real_faults import real_fault
-from tests.support.reducer_driver import captured
+from tests.support.reducer_driver import load_capture
 from tests.support.timelines import journal_of
 
 _PATTERNS: Final = (
@@ -62,7 +62,7 @@ def fixture_observations(fixture: Path, scratch: Path) -> Sequence[Observation]:
     """Read one of `RECORDINGS`. Some are unpacked into the folder `scratch`."""
     match fixture.parent.name:
         case "captures":
-            return list(captured(fixture))
+            return list(load_capture(fixture))
         case "etcd":
             return list(captures.observations(fixture.stem))
         case "lab":

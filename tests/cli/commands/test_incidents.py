@@ -20,7 +20,7 @@ from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.recordings.time_parser import BeforeEnd
 from helios_desktop.core.system.files import WriterLock
 from tests.support.journals import write_journal
-from tests.support.reducer_driver import NS, STOPPED, ReducerDriver, three_live
+from tests.support.reducer_driver import NS, STOPPED, ReducerDriver, three_node_driver
 from tests.support.scripted_monitor import monitor_of
 
 pytestmark = pytest.mark.slow
@@ -39,7 +39,7 @@ def run(driver: ReducerDriver, seconds: int, *stopped_nodes: str) -> None:
 @pytest.fixture
 def observations() -> list[Observation]:
     """Two incidents, each 100 s after the one before. The second one is not over."""
-    driver = three_live()
+    driver = three_node_driver()
     run(driver, 20)
     run(driver, 20, "node2")
     run(driver, 80)
@@ -100,7 +100,7 @@ async def test_recording_without_incidents_says_what_was_checked(tmp_path: Path)
     path = tmp_path / "a.helios"
     out = io.StringIO()
     err = io.StringIO()
-    driver = three_live()
+    driver = three_node_driver()
     run(driver, 20)
     write_journal(path, driver.observations)
     await incidents_of_recording(path, IncidentsOptions(), out=out, err=err, colour=False)
@@ -129,7 +129,7 @@ async def test_trimmed_recording_includes_ongoing_incidents(observations: list[O
 
 
 async def test_recovered_incident_ends_with_recording(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     run(driver, 20)
     run(driver, 20, "node2")
     run(driver, 15)
@@ -140,7 +140,7 @@ async def test_recovered_incident_ends_with_recording(tmp_path: Path) -> None:
 
 
 async def test_time_without_reports_does_not_lengthen_an_incident(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     run(driver, 20)
     run(driver, 20, "node2")
     for node in ("node1", "node2", "node3"):
@@ -169,7 +169,7 @@ async def test_incident_lasts_at_most_until_the_recording_stopped(
     observations: list[Observation], tmp_path: Path, is_killed: bool
 ) -> None:
     path = tmp_path / "a.helios"
-    later = three_live()
+    later = three_node_driver()
     later.now_ns += 3_600 * NS
     later.observations.clear()
     run(later, 20)

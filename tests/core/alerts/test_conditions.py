@@ -21,7 +21,7 @@ from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.times import TimeBounds
 from tests.support.examples import examples
 from tests.support.incidents import incident_of
-from tests.support.reducer_driver import NS, STOPPED, three_live
+from tests.support.reducer_driver import NS, STOPPED, three_node_driver
 
 START_NS = 1_800_000_000 * NS
 
@@ -166,7 +166,7 @@ class ClusterWithAlerts:
     """A cluster whose gateways report every 5 s, and its alerts."""
 
     def __init__(self) -> None:
-        self.driver = three_live()
+        self.driver = three_node_driver()
         self.alerts = Alerts()
         self.changed: list[Alert] = []
 
@@ -223,7 +223,7 @@ def test_previous_run_alert_ends_only_after_recovery() -> None:
 
 @pytest.mark.parametrize("writes", [Writes.WORKING, Writes.IDLE])
 def test_unknown_health_ends_alert_only_with_writes(writes: Writes) -> None:
-    state = three_live().state
+    state = three_node_driver().state
     state = replace(state, health=replace(state.health, level=Health.UNKNOWN, writes=writes))
 
     assert appears_resolved(("incident", "health"), [], state) is (writes is Writes.WORKING)
@@ -338,5 +338,7 @@ def test_ended_outage_alert_mentions_new_outage() -> None:
     outage = Outage(TimeBounds(START_NS - 60 * NS, START_NS - 59 * NS), START_NS - 30 * NS, START_NS - 29 * NS)
     incident = incident_of("stopped", ["node3"], START_NS - 60 * NS, outages=(outage,))
     health = ClusterHealth(writes=Writes.STOPPED, writes_text="Writes are stopped.")
-    (condition,) = find_conditions(replace(three_live().state, health=health, open_incidents=(incident,))).conditions
+    (condition,) = find_conditions(
+        replace(three_node_driver().state, health=health, open_incidents=(incident,))
+    ).conditions
     assert condition.text.endswith("Writes are stopped.")

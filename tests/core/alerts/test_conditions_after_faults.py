@@ -13,7 +13,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.examples import examples
-from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, latency, peer, real_data, types
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, go_status_data, latency, peer, types
 
 pytestmark = pytest.mark.slow
 
@@ -127,7 +127,7 @@ class FaultyCluster:
         if node not in self._started:
             self.driver.frame(node, "error", STOPPED)
         elif self._is_real:
-            payload: dict[str, Any] = real_data(node, role, self.term, self.commit, THREE)
+            payload: dict[str, Any] = go_status_data(node, role, self.term, self.commit, THREE)
             payload["uptime"] = f"{self.second - self._started[node]}s"
             if role != "Follower":
                 for other in payload["peers"]:

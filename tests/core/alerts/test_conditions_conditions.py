@@ -7,7 +7,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import Topic
-from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_live
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_node_driver
 
 
 def conditions_by_kind(driver: ReducerDriver) -> dict[str, Condition]:
@@ -15,7 +15,7 @@ def conditions_by_kind(driver: ReducerDriver) -> dict[str, Condition]:
 
 
 def test_healthy_and_empty_states_have_no_conditions() -> None:
-    well = find_conditions(three_live().state)
+    well = find_conditions(three_node_driver().state)
     assert well.conditions == ()
     assert well.unknown == frozenset()
     blank = find_conditions(ClusterState())
@@ -24,7 +24,7 @@ def test_healthy_and_empty_states_have_no_conditions() -> None:
 
 
 def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(4)
     driver.beat_with_contacts()
     stopped_ns = driver.now_ns
@@ -40,7 +40,7 @@ def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
 
 
 def test_incident_condition_survives_expired_reports() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node3", "error", STOPPED)
     driver.wait(5)
     driver.beat_with_contacts(but=("node3",))
@@ -52,7 +52,7 @@ def test_incident_condition_survives_expired_reports() -> None:
 
 
 def test_election_that_fails_says_once_that_writes_are_stopped() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for term in range(2, 6):
         driver.wait(5)
         for node in THREE:
@@ -61,7 +61,7 @@ def test_election_that_fails_says_once_that_writes_are_stopped() -> None:
 
 
 def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for node in THREE:
         driver.frame(node, "error", STOPPED)
     driver.wait(20)
@@ -72,7 +72,7 @@ def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
 
 
 def test_lost_gateway_is_a_condition_of_its_own() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     conditions = find_conditions(driver.state)
     assert [condition.key for condition in conditions.conditions] == [("observer_lost", "node3")]
@@ -80,7 +80,7 @@ def test_lost_gateway_is_a_condition_of_its_own() -> None:
 
 
 def test_all_gateways_lost_is_one_condition() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node1", "error", STOPPED)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -90,12 +90,12 @@ def test_all_gateways_lost_is_one_condition() -> None:
 
 
 def test_missing_status_is_a_condition_unless_the_topic_is_off() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.beat(but=("node3",))
     driver.wait(8)
     assert [condition.key for condition in find_conditions(driver.state).conditions] == [("observer_lost", "node3")]
-    quiet = three_live()
+    quiet = three_node_driver()
     for node in THREE:
         quiet.text(node, subscribe_frame(frozenset(Topic) - {Topic.STATUS}), Kind.SENT)
     quiet.wait(20)
@@ -103,7 +103,7 @@ def test_missing_status_is_a_condition_unless_the_topic_is_off() -> None:
 
 
 def test_disconnected_gateway_is_not_a_lost_gateway() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for node in THREE:
         driver.phase(node, Phase.CLOSED, Cause.ASKED)
     driver.wait(20)
@@ -111,7 +111,7 @@ def test_disconnected_gateway_is_not_a_lost_gateway() -> None:
 
 
 def test_split_brain_is_a_critical_incident() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.status("node2", "Leader", 1)
     driver.wait(4)
     condition = conditions_by_kind(driver)["incident"]

@@ -18,7 +18,7 @@ NS = 1_000_000_000
 BEGIN_NS = 1_800_000_000 * NS
 
 
-def seen(capture: Path) -> Iterator[Observation]:
+def capture_observations(capture: Path) -> Iterator[Observation]:
     """Return the messages of a capture, one per second, with ticks and two reconnects."""
     yield connection_observation("n1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))
     frames = [

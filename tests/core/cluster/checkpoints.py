@@ -14,11 +14,11 @@ from helios_desktop.core.monitor.monitor import Monitor
 from tests.core.monitor.constants import CONFIG
 
 
-def packed(state: Any) -> bytes:
+def pack_checkpoint(state: Any) -> bytes:
     return compress(msgspec.json.encode(state), 1)
 
 
-def relayed(state: ClusterState, stored: bytes) -> Monitor:
+def relay_checkpoint(state: ClusterState, stored: bytes) -> Monitor:
     """Return a monitor that got this checkpoint from a recorder."""
     monitor = Monitor(CONFIG, now_ns=lambda: state.now_ns, rng=random.Random(1))
     monitor.feed.on_relayed(Checkpoint(state.now_ns, 0, FOLD_VERSION, stored, new_samples(SeriesStore(), {})))

@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.checkpoint import store
 from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Observation
-from tests.core.cluster.captures import CAPTURES, seen
+from tests.core.cluster.captures import CAPTURES, capture_observations
 
 SOURCES = ("etcd", "helios")
 _FOLLOWING = 12
@@ -28,7 +28,9 @@ def real(source: str) -> tuple[list[Observation], ClusterState, list[Observation
         data = lzma.decompress((files("helios_resources") / "example.json.xz").read_bytes())
         observations = msgspec.json.decode(data, type=list[Observation])
     else:
-        observations = list(seen(next(path for path in CAPTURES if path.stem == "steady_leader_60s_query")))
+        observations = list(
+            capture_observations(next(path for path in CAPTURES if path.stem == "steady_leader_60s_query"))
+        )
     state = ClusterState(now_ns=observations[0].received_ns)
     count = 0
     while count < len(observations) - _FOLLOWING and not any(incident.clues for incident in state.open_incidents):

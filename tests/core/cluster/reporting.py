@@ -30,14 +30,14 @@ def report(
     return driver.state.health
 
 
-def watched(*gateways: str) -> ReducerDriver:
+def monitored_driver(*gateways: str) -> ReducerDriver:
     """Return a healthy cluster, with a connection to these gateways."""
     driver = ReducerDriver(*gateways)
     report(driver, reporting=gateways)
     return driver
 
 
-def viewed(driver: ReducerDriver) -> ClusterState:
+def evaluated_state(driver: ReducerDriver) -> ClusterState:
     """Return the state after a tick at the present time, so that the view has all reports."""
     driver.see(tick(driver.now_ns))
     return driver.state

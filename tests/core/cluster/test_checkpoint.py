@@ -27,11 +27,11 @@ from helios_desktop.core.cluster.history.series_store import (
 from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
-from tests.core.cluster.captures import BEGIN_NS, CAPTURES, seen
+from tests.core.cluster.captures import BEGIN_NS, CAPTURES, capture_observations
 from tests.core.journal.life import without_completed
 from tests.support.examples import examples
 from tests.support.files import FIXTURES
-from tests.support.reducer_driver import three_live
+from tests.support.reducer_driver import three_node_driver
 
 
 def comparable_events(events: tuple[Event, ...]) -> list[Event]:
@@ -42,7 +42,7 @@ def comparable_events(events: tuple[Event, ...]) -> list[Event]:
 @pytest.mark.parametrize("capture", CAPTURES, ids=lambda path: path.stem)
 def test_restored_checkpoint_continues_as_before(capture: Path) -> None:
     state = restored_state = ClusterState(now_ns=BEGIN_NS)
-    for number, observation in enumerate(seen(capture)):
+    for number, observation in enumerate(capture_observations(capture)):
         state, events = apply_observation(state, observation)
         restored_state, events_again = apply_observation(restored_state, observation)
         assert comparable_events(events_again) == comparable_events(events)
@@ -58,7 +58,7 @@ def test_series_are_restored_from_many_checkpoints(capture: Path) -> None:
     book = SeriesStore()
     parts = []
     stored_versions = versions(book)
-    for number, observation in enumerate(seen(capture)):
+    for number, observation in enumerate(capture_observations(capture)):
         before = state
         state, _ = apply_observation(before, observation)
         add_samples(book, before, state, observation)
@@ -160,7 +160,7 @@ def test_checkpoint_of_0_2_0_is_restored(tmp_path: Path) -> None:
 
 
 def test_old_checkpoint_keeps_leader_only_peer_reports() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.beat_with_contacts()
     old = json.loads(zlib.decompress(store(driver.state)))
     del old["has_peer_reports"]

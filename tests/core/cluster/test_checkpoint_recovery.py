@@ -7,7 +7,7 @@ from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointEr
 from helios_desktop.core.cluster.checkpoint_recovery import restore_foreign
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.model.compression import compress, decompress
-from tests.core.cluster.checkpoints import packed
+from tests.core.cluster.checkpoints import pack_checkpoint
 from tests.replays.lab.replay import RECORDINGS, read_run
 
 
@@ -20,7 +20,7 @@ def test_etcd_health_survives_incompatible_fields() -> None:
     document = msgspec.json.decode(decompress(store(reference.state), MAX_STATE_BYTES))
     observers = {name: {"source": item["source"], "moved": [item]} for name, item in document["observers"].items()}
     part = blank_projection(0)
-    part.state = restore_foreign(packed({"now_ns": document["now_ns"], "observers": observers, "health": 7}))
+    part.state = restore_foreign(pack_checkpoint({"now_ns": document["now_ns"], "observers": observers, "health": 7}))
     assert part.state.members.keys() == reference.state.members.keys() != set()
     for observation in observations[start:]:
         reference.apply(observation)
@@ -40,10 +40,10 @@ _SEEN = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
     "checkpoint",
     [
         b"no zlib",
-        packed([]),
-        packed({"now_ns": 10**19, "observers": {}}),
-        packed({"now_ns": 1, "observers": {"a": {"source": "of a later version", "last": _SEEN}}}),
-        packed({"now_ns": 1, "observers": {"a": {"source": [], "last": _SEEN}}}),
+        pack_checkpoint([]),
+        pack_checkpoint({"now_ns": 10**19, "observers": {}}),
+        pack_checkpoint({"now_ns": 1, "observers": {"a": {"source": "of a later version", "last": _SEEN}}}),
+        pack_checkpoint({"now_ns": 1, "observers": {"a": {"source": [], "last": _SEEN}}}),
         compress(b'{"now_ns": 1, "observers": {"a": {"deep": %b}}}' % (b"[" * 5_000 + b"]" * 5_000), 1),
     ],
     ids=["bytes", "list", "time", "source", "type of source", "depth"],

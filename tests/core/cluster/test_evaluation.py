@@ -7,13 +7,13 @@ from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.etcd.live.responses import STATUS
-from tests.core.cluster.reporting import report, viewed, watched
+from tests.core.cluster.reporting import evaluated_state, monitored_driver, report
 from tests.support.etcd.fake_cluster import idle_cluster
 from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer
 
 
 def test_healthy_cluster() -> None:
-    health = report(watched(*THREE))
+    health = report(monitored_driver(*THREE))
     assert health.text == "Healthy. node1 is leader. Writes work, and the cluster tolerates 1 failure."
     assert health.leader == "node1"
     assert health.term == 1
@@ -22,23 +22,23 @@ def test_healthy_cluster() -> None:
 
 
 def test_leader_alone_shows_the_whole_cluster() -> None:
-    health = report(watched("node1"), reporting=("node1",))
+    health = report(monitored_driver("node1"), reporting=("node1",))
     assert health.level is Health.HEALTHY
     assert [member.role for member in health.members.values()] == [Role.LEADER, Role.FOLLOWER, Role.FOLLOWER]
 
 
 def test_single_follower_reveals_only_leader() -> None:
-    health = report(watched("node2"), reporting=("node2",))
+    health = report(monitored_driver("node2"), reporting=("node2",))
     assert health.level == Health.UNKNOWN
     assert health.leader == "node1"
     assert health.members["node3"].reachability is Reachability.UNKNOWN
 
 
 def test_joining_member_does_not_make_the_health_unknown() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.frame("node1", "peer_change", {"peer_id": "node4", "event_type": "added"})
     driver.wait(1)
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.text == "Healthy. node1 is leader. Writes work."
     assert health.members["node4"].reachability is Reachability.UNKNOWN
     driver.wait(STATUS_PERIOD_S)
@@ -46,18 +46,18 @@ def test_joining_member_does_not_make_the_health_unknown() -> None:
     contact = {"last_contact_unix": driver.now_ns // NS}
     driver.frame("node1", "latency", latency(peer("node2") | contact, peer("node3") | contact))
     driver.wait(2)
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.text == "node1 is leader in term 1. The state of node4 is unknown. Writes work."
     assert health.level is Health.UNKNOWN
 
 
 def test_everything_is_unknown_after_the_reports_expire() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.TIMEOUT)
     assert driver.state.health.level is Health.HEALTHY
     driver.wait(2 * STATUS_PERIOD_S)
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.level == Health.UNKNOWN
     assert health.leader is None
     assert health.tolerance is None
@@ -65,24 +65,24 @@ def test_everything_is_unknown_after_the_reports_expire() -> None:
 
 
 def test_state_without_ticks_is_stale() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     health = assess(driver.state, driver.now_ns + 60 * NS)
     assert health.level == Health.UNKNOWN
     assert health.detail == "No data: the last status is 1\xa0min old."
 
 
 def test_tolerance_known_if_unknown_member_is_irrelevant() -> None:
-    driver = watched("node1")
+    driver = monitored_driver("node1")
     driver.wait(STATUS_PERIOD_S)
     driver.status("node1", "Leader")
     driver.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": START_S}, peer("node3")))
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert [member.reachability for member in health.members.values()] == ["reachable", "unreachable", "unknown"]
     assert health.tolerance == 0
 
 
 def test_cluster_term_ignores_isolated_candidate() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     since_s = driver.now_ns // NS
     for term in range(20, 24):
         driver.wait(STATUS_PERIOD_S)
@@ -92,7 +92,7 @@ def test_cluster_term_ignores_isolated_candidate() -> None:
         driver.frame(
             "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
         )
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.leader == "node1"
     assert health.term == 1
     assert health.members["node3"].reachability is Reachability.PARTITIONED

@@ -5,8 +5,8 @@ import pytest
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
-from tests.core.cluster.reporting import report, watched
-from tests.support.reducer_driver import STOPPED, THREE, ReducerDriver, three_live, types
+from tests.core.cluster.reporting import monitored_driver, report
+from tests.support.reducer_driver import STOPPED, THREE, ReducerDriver, three_node_driver, types
 
 CONFLICTS = {"split_brain", "member_lists_differ", "commit_regressed", "data_lost"}
 
@@ -27,7 +27,7 @@ def real_three(
 
 
 def test_repeated_split_brain_reports_are_one_event() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for _beat in range(4):
         driver.wait(5)
         driver.status("node3", "Leader", 1, 110, leader="node3")
@@ -38,7 +38,7 @@ def test_repeated_split_brain_reports_are_one_event() -> None:
 
 
 def test_candidate_naming_previous_leader_is_not_conflict() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for _beat in range(3):
         driver.wait(5)
         driver.status("node2", "Leader", 2, leader="node2")
@@ -67,7 +67,7 @@ def test_delayed_term_is_no_conflict() -> None:
 
 
 def test_first_status_after_a_restart_is_no_conflict() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.beat(term=5)
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(8)
@@ -81,7 +81,7 @@ def test_first_status_after_a_restart_is_no_conflict() -> None:
 
 def test_old_reports_of_a_readded_member_are_ignored() -> None:
     four = (*THREE, "node4")
-    driver = three_live()
+    driver = three_node_driver()
     driver.live("node4")
     for members in (four, THREE, THREE):
         driver.beat(members=members)
@@ -97,7 +97,7 @@ def test_old_reports_of_a_readded_member_are_ignored() -> None:
 
 
 def test_membership_mismatch_with_the_same_leader_and_term() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for _beat in range(3):
         driver.wait(5)
         driver.beat(but=("node3",))
@@ -145,7 +145,7 @@ def test_restarted_node_can_have_a_lower_commit_index(dialect: str) -> None:
 
 
 def test_stopped_node_can_restart_with_a_lower_commit_index() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.beat(commit=867)
     driver.frame("node2", "error", STOPPED)
     driver.wait(5)
@@ -165,7 +165,7 @@ def test_unobserved_restart_explains_a_lower_commit_index() -> None:
 
 
 def test_stale_status_of_new_leader_is_not_data_loss() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.wait(2)
     driver.status("node1", "Leader", commit=20)
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})

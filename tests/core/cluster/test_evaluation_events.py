@@ -3,12 +3,12 @@
 from helios_desktop.core.model.event import NodeRestarted
 from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import StateChange
-from tests.core.cluster.reporting import viewed
-from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_live, types
+from tests.core.cluster.reporting import evaluated_state
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_node_driver, types
 
 
 def test_started_node_is_reachable_and_restarted() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node3", "uptime", {"current_uptime": "1h0m0s"})
     up_ns = driver.now_ns
     driver.wait(1)
@@ -22,11 +22,11 @@ def test_started_node_is_reachable_and_restarted() -> None:
     assert restart_event.body == NodeRestarted("node3", 3600 * NS, 2 * NS)
     assert restart_event.after_ns == up_ns
     assert types(driver.frame("node3", "uptime", {"current_uptime": "12s"})) == ["uptime"]
-    assert viewed(driver).nodes["node3"].uptime_ns == 12 * NS
+    assert evaluated_state(driver).nodes["node3"].uptime_ns == 12 * NS
 
 
 def test_missing_role_change_is_inferred_and_a_pushed_one_is_not() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
     assert types(driver.status("node2", "Candidate", 2, leader=None)) == []
     driver.wait(1)
@@ -47,10 +47,10 @@ def test_role_change_is_inferred_without_a_term() -> None:
 
 
 def test_snapshot_is_inferred_from_a_status() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     data = {"node_id": "node1", "state": "Leader", "term": 1, "leader": "node1", "peers": ["node2", "node3"]}
     assert types(driver.frame("node1", "status", {**data, "snapshot_last": 0})) == []
-    assert viewed(driver).nodes["node1"].snapshot is None  # 0 means none yet
+    assert evaluated_state(driver).nodes["node1"].snapshot is None  # 0 means none yet
     driver.frame("node1", "snapshot", {"index": 50, "term": 1, "size_bytes": 10, "duration_ms": 1})
     assert types(driver.frame("node1", "status", {**data, "snapshot_last": 50})) == []
     (_, inferred_event) = driver.frame("node1", "status", {**data, "snapshot_last": 90})
@@ -74,7 +74,7 @@ def test_election_interval_ignores_isolated_old_leader() -> None:
 
 
 def test_inferred_event_happened_after_the_last_different_report() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     well_ns = driver.now_ns
     driver.rest("node1", RestCall.METRICS, {"total_metrics": 1, "metrics": {"a": {"type": "counter", "value": 1}}})
     driver.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 9_000, "total_crashes": 0})

@@ -6,7 +6,7 @@ from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.message_summaries import message_summary
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_protocol.messages import StateChange
-from tests.core.cluster.reporting import viewed
+from tests.core.cluster.reporting import evaluated_state
 from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, latency, peer, types
 
 VOTERS = THREE
@@ -34,7 +34,7 @@ def with_learner() -> ReducerDriver:
 
 def test_learner_does_not_count_for_quorum_and_failure_tolerance() -> None:
     driver = with_learner()
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.members["node4"].role is Role.LEARNER
     assert health.votes == Votes(left=3, voters=3, quorum=2)
     assert health.level == Health.HEALTHY
@@ -49,7 +49,7 @@ def test_learner_that_becomes_a_voter_counts_for_the_quorum() -> None:
     (promotion,) = (event.body for event in driver.events[before:] if event.type == "state_change")
     assert isinstance(promotion, StateChange)
     assert message_summary(promotion) == "Learner → Follower, term 1"
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.votes == Votes(left=4, voters=4, quorum=3)
     assert health.level == Health.HEALTHY
     assert health.tolerance == 1
@@ -65,7 +65,7 @@ def test_learner_cannot_be_unidentified_leader() -> None:
     driver.frame("node1", "error", STOPPED)
     for node in ("node2", "node3"):
         driver.real_status(node, members=ALL)
-    assert viewed(driver).health.leader is None
+    assert evaluated_state(driver).health.leader is None
 
 
 def test_lost_learner_degrades_health_but_not_tolerance() -> None:
@@ -74,7 +74,7 @@ def test_lost_learner_degrades_health_but_not_tolerance() -> None:
     driver.wait(5)
     beat(driver, lost=("node4",))
     driver.wait(1)
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.members["node4"].role == Role.LEARNER
     assert health.members["node4"].reachability == Reachability.UNREACHABLE
     assert health.level == Health.DEGRADED
@@ -90,7 +90,7 @@ def test_running_learner_does_not_replace_a_lost_voter() -> None:
     driver.wait(5)
     beat(driver, lost=lost_nodes)
     driver.wait(1)
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.level == Health.CRITICAL
     assert health.writes == Writes.STOPPED
     assert "outage" in types(driver.events)
@@ -99,4 +99,4 @@ def test_running_learner_does_not_replace_a_lost_voter() -> None:
 def test_health_unknown_if_only_learner_is_known() -> None:
     driver = ReducerDriver("node4")
     driver.status("node4", "Learner", leader=None, members=("node4",))
-    assert viewed(driver).health.level is Health.UNKNOWN
+    assert evaluated_state(driver).health.level is Health.UNKNOWN

@@ -6,8 +6,17 @@ from typing import Any
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_protocol.endpoints import RestCall
-from tests.core.cluster.reporting import viewed
-from tests.support.reducer_driver import NS, STOPPED, ReducerDriver, latency, peer, played, three_live, types
+from tests.core.cluster.reporting import evaluated_state
+from tests.support.reducer_driver import (
+    NS,
+    STOPPED,
+    ReducerDriver,
+    latency,
+    peer,
+    replay_capture,
+    three_node_driver,
+    types,
+)
 
 
 def lead(driver: ReducerDriver, **of_node3: Any) -> None:
@@ -19,46 +28,46 @@ def test_uptime_comes_from_the_last_status() -> None:
     driver = ReducerDriver("node1")
     for seconds in (10, 15, 20):
         driver.real_status("node1", uptime=f"{seconds}s")
-        assert viewed(driver).nodes["node1"].uptime_ns == seconds * NS
+        assert evaluated_state(driver).nodes["node1"].uptime_ns == seconds * NS
         driver.wait(5)
 
 
 def test_node_latency_is_measured_by_the_leader() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(1)
     driver.frame("node1", "latency", latency(peer("node2", p50=1.5), peer("node3", p50=2.5)))
-    node_latency = viewed(driver).nodes["node2"].latency
+    node_latency = evaluated_state(driver).nodes["node2"].latency
     assert node_latency is not None
     assert node_latency.p50_value_ms == 1.5
-    assert viewed(driver).nodes["node2"].latency_ns == driver.now_ns
-    assert viewed(driver).nodes["node1"].latency is None
+    assert evaluated_state(driver).nodes["node2"].latency_ns == driver.now_ns
+    assert evaluated_state(driver).nodes["node1"].latency is None
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
-    assert viewed(driver).nodes["node3"].latency is None
+    assert evaluated_state(driver).nodes["node3"].latency is None
 
 
 def test_node_without_new_measurements_has_no_latency() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node1", "latency", latency(peer("node2"), peer("node3")))
     driver.frame("node1", "latency", latency(peer("node3")))
-    assert viewed(driver).nodes["node2"].latency is None
-    assert viewed(driver).nodes["node3"].latency is not None
+    assert evaluated_state(driver).nodes["node2"].latency is None
+    assert evaluated_state(driver).nodes["node3"].latency is not None
 
 
 def test_lag_needs_statuses_of_the_same_period() -> None:
-    driver = three_live()
-    assert viewed(driver).nodes["node1"].lag is None
-    assert viewed(driver).nodes["node2"].lag == 0
+    driver = three_node_driver()
+    assert evaluated_state(driver).nodes["node1"].lag is None
+    assert evaluated_state(driver).nodes["node2"].lag == 0
     driver.wait(5)
     driver.status("node1", "Leader", commit=150)
-    assert viewed(driver).nodes["node2"].lag == 0
+    assert evaluated_state(driver).nodes["node2"].lag == 0
     driver.status("node2", commit=147)
-    assert viewed(driver).nodes["node2"].lag == 3
-    assert viewed(driver).nodes["node2"].lag_ns == driver.now_ns
+    assert evaluated_state(driver).nodes["node2"].lag == 3
+    assert evaluated_state(driver).nodes["node2"].lag_ns == driver.now_ns
     driver.wait(3)
     driver.status("node3", commit=160)
-    assert viewed(driver).nodes["node3"].lag == 0
+    assert evaluated_state(driver).nodes["node3"].lag == 0
     driver.frame("node3", "error", STOPPED)
-    assert viewed(driver).nodes["node3"].lag is None
+    assert evaluated_state(driver).nodes["node3"].lag is None
 
 
 def test_node_with_the_commit_index_of_the_leader_has_no_lag() -> None:
@@ -66,11 +75,11 @@ def test_node_with_the_commit_index_of_the_leader_has_no_lag() -> None:
     driver.real_status("node3")
     driver.wait(2)
     lead(driver, match_index=7)
-    assert viewed(driver).nodes["node3"].lag == 0
+    assert evaluated_state(driver).nodes["node3"].lag == 0
 
 
 def test_match_index_of_a_restarted_log_is_no_lag(captures: Path) -> None:
-    state = viewed(played(captures / "snapshot.jsonl", 20))
+    state = evaluated_state(replay_capture(captures / "snapshot.jsonl", 20))
     (leader,) = state.observers.values()
     assert set(leader.report.statuses[-1].match_indices.values()) == {20}
     assert not any(node.lag for node in state.nodes.values())
@@ -82,17 +91,17 @@ def test_lag_is_kept_until_the_next_report() -> None:
     reported_ns = driver.now_ns
     driver.wait(5)
     lead(driver)
-    assert viewed(driver).nodes["node3"].lag == 10
-    assert viewed(driver).nodes["node3"].lag_ns == reported_ns
+    assert evaluated_state(driver).nodes["node3"].lag == 10
+    assert evaluated_state(driver).nodes["node3"].lag_ns == reported_ns
     driver.frame("node1", "latency", latency(peer("node3", reachable=False)))
-    assert viewed(driver).nodes["node3"].lag is None
-    assert viewed(driver).nodes["node3"].lag_ns is None
+    assert evaluated_state(driver).nodes["node3"].lag is None
+    assert evaluated_state(driver).nodes["node3"].lag_ns is None
 
 
 def test_node_has_its_uptime_history() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.rest("node1", RestCall.UPTIME_HISTORY, {"node_id": "node1", "events": [{"type": "start"}]})
-    history = viewed(driver).nodes["node1"].history
+    history = evaluated_state(driver).nodes["node1"].history
     assert history is not None
     assert [event.type for event in history.events] == ["start"]
 
@@ -101,7 +110,7 @@ def test_go_gateway_status_has_the_latest_snapshot() -> None:
     driver = ReducerDriver("node1")
     fields = {"latest_snapshot_index": 90, "latest_snapshot_term": 5, "latest_snapshot_size": 7}
     driver.real_status("node1", "Leader", 6, snapshot={"has_snapshot": True, **fields})
-    snapshot = viewed(driver).nodes["node1"].snapshot
+    snapshot = evaluated_state(driver).nodes["node1"].snapshot
     assert snapshot is not None
     assert snapshot.value.index == 90
     assert snapshot.value.term == 5
@@ -115,14 +124,14 @@ def test_gateway_restart_discards_old_measurements() -> None:
     driver.frame("node1", "uptime", {"current_uptime": "1h0m0s"}, boot="a")
     driver.frame("node1", "latency", latency(peer("node2")), boot="a")
     driver.frame("node1", "custom_metrics", {"a": {"type": "counter", "value": 1}}, boot="a")
-    assert viewed(driver).nodes["node1"].snapshot is not None
+    assert evaluated_state(driver).nodes["node1"].snapshot is not None
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node1")
     payload = {"node_id": "node1", "state": "Leader", "term": 1, "commit_index": 211, "leader": "node1", "peers": []}
     driver.frame("node1", "status", payload, boot="b")
-    assert viewed(driver).nodes["node1"].commit_index == 211
-    assert viewed(driver).nodes["node1"].snapshot is None
-    assert viewed(driver).nodes["node1"].uptime_ns is None
+    assert evaluated_state(driver).nodes["node1"].commit_index == 211
+    assert evaluated_state(driver).nodes["node1"].snapshot is None
+    assert evaluated_state(driver).nodes["node1"].uptime_ns is None
     now = driver.observer("node1")
     assert now.report.latency is None
     assert now.report.contacts is None
@@ -130,16 +139,16 @@ def test_gateway_restart_discards_old_measurements() -> None:
 
 
 def test_rest_responses_update_the_state_without_events() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     text = '{"current_uptime_ms":60000,"total_sessions":2}'
     assert driver.text("node1", text, Kind.REST, "GET /admin/cluster/uptime") == ()
-    assert viewed(driver).nodes["node1"].uptime_ns == 60 * NS
+    assert evaluated_state(driver).nodes["node1"].uptime_ns == 60 * NS
     assert driver.text("node1", '{"has_snapshot":false}', Kind.REST, "GET /admin/cluster/snapshot?x=1") == ()
     assert driver.observer("node1").report.snapshot is not None
 
 
 def test_rest_error_does_not_change_the_node() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.now_ns += NS
     driver.rest("node1", RestCall.UPTIME, {"current_uptime_ms": 60_000}, status=400)
     assert driver.observer("node1").report.uptime is None
@@ -147,7 +156,7 @@ def test_rest_error_does_not_change_the_node() -> None:
 
 
 def test_raft_disabled_needs_the_right_rest_error() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.rest("node1", RestCall.STATUS, "Service Unavailable", status=503)
     assert driver.observer("node1").raft_disabled is None
     since_ns = driver.now_ns
@@ -166,7 +175,7 @@ def test_raft_disabled_needs_the_right_rest_error() -> None:
 
 
 def test_documented_metrics_are_merged() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node1", "custom_metrics", {"a": {"type": "counter", "value": 1}})
     driver.frame("node1", "custom_metrics", {"b": {"type": "gauge", "value": 2}})
     driver.frame("node1", "custom_metrics", {"a": {"type": "counter", "value": 3}})
@@ -196,7 +205,7 @@ def test_another_node_at_the_same_address_inherits_nothing() -> None:
         now.report.contacts,
         now.report.metrics,
     ) == (None,) * 6
-    assert viewed(driver).nodes["node2"].commit_index == 40
+    assert evaluated_state(driver).nodes["node2"].commit_index == 40
 
 
 def test_first_state_change_without_a_term_has_none() -> None:
@@ -207,7 +216,7 @@ def test_first_state_change_without_a_term_has_none() -> None:
 
 
 def test_repeated_messages_keep_unchanged_parts_the_same_objects() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     before = driver.state
     driver.frame("node1", "pong", None)
     driver.frame("node1", "custom_metrics", {"a": {"type": "counter", "value": 1}})
@@ -223,7 +232,7 @@ def test_repeated_messages_keep_unchanged_parts_the_same_objects() -> None:
 
 
 def test_status_of_one_node_keeps_other_nodes_the_same_objects() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     before = driver.state.nodes
     driver.now_ns += NS
     driver.frame("node2", "uptime", {"current_uptime": "5s"})
@@ -236,7 +245,7 @@ def test_status_of_one_node_keeps_other_nodes_the_same_objects() -> None:
 
 
 def test_lost_gateway_makes_only_its_own_data_stale() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(1)
     assert [node.is_stale for node in driver.state.nodes.values()] == [True, False, False]

@@ -4,18 +4,18 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Diagnosis, Phase, connection_observation
 from helios_protocol.timestamps import NS
-from tests.support.reducer_driver import THREE, ReducerDriver, three_live
+from tests.support.reducer_driver import THREE, ReducerDriver, three_node_driver
 
 
 def test_one_slow_link_explains_why_no_status_is_current() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.phase("node1", Phase.LIVE, Cause.SLOW_LINK)
     driver.wait(10)
     assert driver.state.health.detail.startswith("The link is slow, so messages arrive late.")
 
 
 def test_silent_majority_counted_once_with_other_problems() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.live("stray")
     for node in THREE[1:]:
         driver.phase(node, Phase.BACKOFF, Cause.REFUSED, 1)
@@ -41,7 +41,7 @@ def test_silence_after_earlier_login_error_is_unresponsive() -> None:
 
 @pytest.mark.parametrize(("failed_s", "gone_s"), [(2, 2), (12, 5)])
 def test_loss_dated_by_disconnect_or_overdue_status(failed_s: int, gone_s: int) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     reported_ns = driver.now_ns
     for second in range(1, 21):
         driver.wait(1)
@@ -56,7 +56,7 @@ def test_loss_dated_by_disconnect_or_overdue_status(failed_s: int, gone_s: int) 
 
 
 def test_forwarded_port_that_has_ended_blames_no_member() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     change = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, attempt=1, diagnosis=Diagnosis.FORWARDED_PORT)
     driver.see(connection_observation("node3", 1, driver.now_ns, change))
     for _period in range(4):

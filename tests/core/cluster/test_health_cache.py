@@ -29,7 +29,7 @@ from tests.replays.simulation.sequence import SequenceRun, random_setup
 from tests.support.examples import IS_FUZZING
 from tests.support.files import FIXTURES
 from tests.support.reducer_driver import THREE, ReducerDriver, latency, peer
-from tests.support.spec_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, SpecDriver
 from tests.support.spec_server import EXAMPLES, message_text
 
 START_NS = 1_800_000_000 * NS
@@ -168,7 +168,7 @@ def test_display_only_field_keeps_cache(writes: int) -> None:
 
 
 def test_routine_message_invalidates_only_statistics() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.run(20)
     driver.wait(0.1)
     driver.frame(GATEWAY, "latency", EXAMPLES["latency"])
@@ -295,7 +295,7 @@ def test_steady_statuses_keep_cache(writes: int) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("commits", "applied"), [(2, 1), (1, 0), (2, 0)])
 def test_growing_apply_delay_invalidates_cache(commits: int, applied: int) -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.run(30)
     index = driver.data["commit_index"]
     for period in range(1, 7):

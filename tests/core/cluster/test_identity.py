@@ -9,7 +9,7 @@ from helios_desktop.core.model.event_types import OTHER_CLUSTER
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from tests.support.reducer_driver import THREE, ReducerDriver
-from tests.support.timelines import followed, rows_of
+from tests.support.timelines import build_live_timeline, rows_of
 
 STAGE = ("stage1", "stage2", "stage3", "stage4", "stage5")
 
@@ -84,7 +84,7 @@ def test_redirected_tunnel_adds_row_but_no_election() -> None:
     assert driver.state.health.leader == "stage1"
     assert doubts(driver) == ["unknown_members"]
     assert driver.state.outages == ()
-    assert not {"peer_change", "fault"} & {row.type for row in rows_of(followed(driver.observations))}
+    assert not {"peer_change", "fault"} & {row.type for row in rows_of(build_live_timeline(driver.observations))}
 
 
 @pytest.mark.parametrize("was_real", [False, True])

@@ -18,7 +18,7 @@ from helios_desktop.core.model.observation import tick
 from helios_desktop.core.recordings.seek import position_at, state_at
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.core.cluster.checkpoints import relayed
+from tests.core.cluster.checkpoints import relay_checkpoint
 from tests.core.cluster.mutations import SOURCES, mutated, real
 from tests.support import reports as reported
 from tests.support.command_line import run
@@ -47,7 +47,7 @@ def test_monitor_continues_from_any_checkpoint_of_a_recorder(source: str) -> Non
     _before, state, following = real(source)
     resume_count = 0
     for change, checkpoint in mutated(state, every=3):
-        if (monitor := relayed(state, checkpoint)).is_relayed:
+        if (monitor := relay_checkpoint(state, checkpoint)).is_relayed:
             monitor.feed.on_relayed(following)
             assert monitor.state.now_ns >= following[-1].received_ns, change
             resume_count += 1
@@ -61,7 +61,7 @@ def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeyp
     idle = {name: replace(item, traffic=Traffic(rate_samples=samples)) for name, item in state.observers.items()}
     checkpoint = store(replace(state, observers=idle))
     assert restore_checked(checkpoint, FOLD_VERSION) == restore(checkpoint)
-    monitor = relayed(state, checkpoint)
+    monitor = relay_checkpoint(state, checkpoint)
     monitor.feed.on_relayed(following)
     put(path := recording(tmp_path / "a.helios", "etcd", monkeypatch), checkpoint)
     with JournalReader(path) as reader:
@@ -72,7 +72,7 @@ def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeyp
 
 def test_reducer_error_propagates(monkeypatch: pytest.MonkeyPatch) -> None:
     state = real("helios")[1]
-    monitor = relayed(state, store(state))
+    monitor = relay_checkpoint(state, store(state))
     monkeypatch.setattr(evaluation, "evaluate_health", lambda *_arguments: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         monitor.feed.on_relayed([tick(state.now_ns + NS)])

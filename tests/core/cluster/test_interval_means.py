@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.graphs.definitions import range_graphs
-from tests.support.spec_messages import GATEWAY, Guide, reconnect, restart
+from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
 from tests.support.spec_server import EXAMPLES
 
 RPC = "append_entries"
@@ -33,7 +33,7 @@ def server(before: int = 0, digits: int = 15, window: int = 0) -> Iterator[Messa
         yield message(len(calls) + before, round(average, digits), min(window_calls), max(window_calls))
 
 
-def send(driver: Guide, messages: Iterable[Message]) -> Guide:
+def send(driver: SpecDriver, messages: Iterable[Message]) -> SpecDriver:
     for stats in messages:
         driver.frame(GATEWAY, "latency", {"aggregated": {RPC: stats}})
         driver.run(5)
@@ -42,7 +42,7 @@ def send(driver: Guide, messages: Iterable[Message]) -> Guide:
 
 @pytest.mark.parametrize(("before", "digits"), [(0, 15), (0, 3), (1_700_000, 15)])
 def test_cumulative_spike_height_and_caption(before: int, digits: int) -> None:
-    driver = send(Guide(), server(before, digits))
+    driver = send(SpecDriver(), server(before, digits))
     (graph,) = range_graphs(driver.series.keys())
     first, *_others = graph.lines(driver.series.keys(), driver.state)
     means = driver.latency(RPC, first.key.stat)
@@ -60,7 +60,7 @@ def test_cumulative_spike_height_and_caption(before: int, digits: int) -> None:
     ],
 )
 def test_other_numbers_are_drawn_as_sent(messages: list[Message]) -> None:
-    driver = send(Guide(), messages)
+    driver = send(SpecDriver(), messages)
     assert driver.series.get(MEAN) is None
     assert set(driver.latency(RPC, "avg").values) == {m["avg_value_ms"] for m in messages}
     assert "as the gateway sends it" in range_graphs(driver.series.keys())[0].caption
@@ -81,15 +81,15 @@ def test_go_gateway_windows_are_not_converted(captures: Path) -> None:
             for peer in peers
             if peer["id"] == name
         ]
-        driver = send(Guide(), messages)
+        driver = send(SpecDriver(), messages)
         assert len(messages) > 5
         assert driver.series.get(MEAN) is None
         assert set(driver.latency(RPC, "avg").values) == {stats["avg_value_ms"] for stats in messages}
 
 
 @pytest.mark.parametrize(("end", "count"), [(reconnect, 1500), (restart, 1500), (lambda _driver: None, 100)])
-def test_no_mean_spans_two_connections_or_processes(end: Callable[[Guide], None], count: int) -> None:
-    driver = Guide()
+def test_no_mean_spans_two_connections_or_processes(end: Callable[[SpecDriver], None], count: int) -> None:
+    driver = SpecDriver()
     driver.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
     send(driver, (message(1000 + 100 * n, 2.125) for n in range(5)))
     end(driver)
@@ -98,14 +98,14 @@ def test_no_mean_spans_two_connections_or_processes(end: Callable[[Guide], None]
 
 
 def test_non_cumulative_server_remembered_on_reconnect() -> None:
-    driver = send(Guide(), [message(100, 2.125, high=9), message(200, 2.125, high=8)])
+    driver = send(SpecDriver(), [message(100, 2.125, high=9), message(200, 2.125, high=8)])
     reconnect(driver)
     assert send(driver, server()).series.get(MEAN) is None
 
 
 def test_detection_continues_after_checkpoint() -> None:
     messages = list(server())
-    driver = send(Guide(), messages[:10])
+    driver = send(SpecDriver(), messages[:10])
     driver.state = restore(store(driver.state))
     means = send(driver, messages[10:]).latency(RPC, "interval mean").values
-    assert means.tolist() == send(Guide(), messages).latency(RPC, "interval mean").values.tolist()
+    assert means.tolist() == send(SpecDriver(), messages).latency(RPC, "interval mean").values.tolist()

@@ -15,7 +15,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_protocol.timestamps import NS
 from tests.support.real_faults import real_fault
 from tests.support.reducer_driver import ReducerDriver, latency
-from tests.support.spec_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, SpecDriver
 
 SLOW_PHASE_NS = 115 * NS
 
@@ -67,7 +67,7 @@ def test_peer_data_does_not_change_fault_detection(recording: list[Observation])
 
 
 def test_repeated_statistics_add_no_sample() -> None:
-    driver = Guide()
+    driver = SpecDriver()
 
     for count in (10, 15, 15, 15):
         stats = {"count": count, "avg_value_ms": count, "min_value_ms": 1, "max_value_ms": 20}

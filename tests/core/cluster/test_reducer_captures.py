@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import Event, LeaderChange, NodeReach, Term
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.member_report import Role
 from helios_protocol.messages import PeerChange, Snapshot, StateChange
-from tests.support.reducer_driver import NS, START_S, ReducerDriver, captured, keep, played
+from tests.support.reducer_driver import NS, START_S, ReducerDriver, load_capture, merge_events, replay_capture
 
 SILENT = frozenset({"status", "status_update", "pong", "subscription", "connection", "latency", "uptime"})
 LEADS = "ƒ leader_change node-3 is leader, term 1"
@@ -131,7 +131,7 @@ def changes(driver: ReducerDriver) -> list[tuple[str, object]]:
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_captured_scenario_state_and_events(captures: Path, name: str) -> None:
     expected = SCENARIOS[name]
-    driver = played(captures / f"{name}.jsonl")
+    driver = replay_capture(captures / f"{name}.jsonl")
     health = driver.state.health
     nodes = {
         name: f"{health.members[name].role} {node.term} {node.commit_index}"
@@ -151,7 +151,7 @@ def test_every_capture_has_a_scenario(captures: Path) -> None:
 
 
 def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
-    driver = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    driver = replay_capture(captures / "leader_stopped_election_upstream_wiring.jsonl")
     change_events = changes(driver)
     assert change_events[0] == ("leader_change", LeaderChange(None, "node-1", 2))
     assert change_events[2:5] == [
@@ -172,7 +172,7 @@ def test_stopped_leader_leads_to_a_leader_change(captures: Path) -> None:
 
 
 def test_new_leader_begins_new_segments_in_captured_election(captures: Path) -> None:
-    driver = played(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    driver = replay_capture(captures / "leader_stopped_election_upstream_wiring.jsonl")
     series = driver.series.get(SeriesKey("peer", "node-3", "p50", rpc=ALL_RPCS))
     assert series is not None
     assert [round(at - START_S) for at in series.breaks_s] == [7]
@@ -181,7 +181,7 @@ def test_new_leader_begins_new_segments_in_captured_election(captures: Path) -> 
 
 def test_node_without_quorum_leaves_peers_unknown(captures: Path) -> None:
     driver = ReducerDriver()
-    for observation in captured(captures / "no_quorum_candidate_loop.jsonl"):
+    for observation in load_capture(captures / "no_quorum_candidate_loop.jsonl"):
         if observation.received_ns < (START_S + 30) * NS:
             driver.see(observation)
     change_events = changes(driver)
@@ -205,7 +205,7 @@ def peer_changes(driver: ReducerDriver) -> list[tuple[str, str, bool]]:
 
 
 def test_each_peer_change_is_one_event(captures: Path) -> None:
-    observations = captured(captures / "peer_added_removed.jsonl")
+    observations = load_capture(captures / "peer_added_removed.jsonl")
     first_status = next(item.text for item in observations if '"status"' in item.text)
     push_driver = ReducerDriver()
     status_driver = ReducerDriver()
@@ -225,7 +225,7 @@ def test_each_peer_change_is_one_event(captures: Path) -> None:
 
 
 def test_leader_reports_peer_statistics(captures: Path) -> None:
-    driver = played(captures / "steady_leader_60s_query.jsonl")
+    driver = replay_capture(captures / "steady_leader_60s_query.jsonl")
     peers = [node for node in driver.state.nodes.values() if node.id != driver.state.health.leader]
     assert len(peers) == 2
     for node in peers:
@@ -237,7 +237,7 @@ def test_leader_reports_peer_statistics(captures: Path) -> None:
 
 
 def test_push_completes_inferred_snapshot(captures: Path) -> None:
-    observations = captured(captures / "snapshot.jsonl")
+    observations = load_capture(captures / "snapshot.jsonl")
     driver = ReducerDriver()
     snapshot_events: list[Event] = []
     for observation in observations:
@@ -268,11 +268,11 @@ def test_capture_replay_is_deterministic(captures: Path) -> None:
     files = sorted(captures.glob("*.jsonl"))
     assert files
     for path in files:
-        driver = played(path)
+        driver = replay_capture(path)
         state = ClusterState()
         events: list[Event] = []
         for observation in driver.observations:
             state, new_events = apply_observation(state, observation)
-            keep(events, new_events)
+            merge_events(events, new_events)
         assert state == driver.state
         assert events == driver.events

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.reducer import apply_observation
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.clock import shifted
-from tests.core.cluster.captures import BEGIN_NS, CAPTURES, NS, seen
+from tests.core.cluster.captures import BEGIN_NS, CAPTURES, NS, capture_observations
 
 HOURS_NS = 8 * 3_600 * NS
 
@@ -20,7 +20,7 @@ def replay_capture(capture: Path, by_ns: int) -> tuple[ClusterState, SeriesStore
     """Fold the scenario as seen by a machine whose clock differs by this much."""
     state = ClusterState(now_ns=BEGIN_NS + by_ns)
     book = SeriesStore()
-    for observation in seen(capture):
+    for observation in capture_observations(capture):
         before = state
         shifted_observation = replace(observation, received_ns=observation.received_ns + by_ns)
         state, _events = apply_observation(before, shifted_observation)

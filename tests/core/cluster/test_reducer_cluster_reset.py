@@ -3,7 +3,16 @@
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_protocol.endpoints import RestCall
-from tests.support.reducer_driver import STOPPED, THREE, ReducerDriver, latency, peer, real_data, three_live, types
+from tests.support.reducer_driver import (
+    STOPPED,
+    THREE,
+    ReducerDriver,
+    go_status_data,
+    latency,
+    peer,
+    three_node_driver,
+    types,
+)
 
 
 def start_again(driver: ReducerDriver, *gateways: str) -> None:
@@ -36,7 +45,7 @@ def test_cluster_reset_starts_with_the_new_term() -> None:
 
 
 def test_lower_term_of_one_node_is_not_a_cluster_reset() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.beat(term=5)
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.live("node3")
@@ -47,7 +56,7 @@ def test_lower_term_of_one_node_is_not_a_cluster_reset() -> None:
 
 
 def test_cluster_reset_is_one_event_for_all_nodes() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.beat(term=5)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -65,7 +74,7 @@ def test_cluster_reset_is_one_event_for_all_nodes() -> None:
 
 
 def test_reset_detected_once_old_term_is_gone() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.beat(term=9, commit=1_000)
     for node in ("node1", "node2"):
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -99,9 +108,9 @@ def test_cluster_reset_is_detected_after_the_node_was_stopped() -> None:
 def test_cluster_reset_is_detected_by_uptime_while_polling() -> None:
     driver = ReducerDriver()
     driver.phase("gateway", Phase.POLLING)
-    driver.rest("gateway", RestCall.STATUS, real_data("node1", "Leader", 9, 1_000, THREE) | {"uptime": "1h0m0s"})
+    driver.rest("gateway", RestCall.STATUS, go_status_data("node1", "Leader", 9, 1_000, THREE) | {"uptime": "1h0m0s"})
     driver.wait(5)
-    driver.rest("gateway", RestCall.STATUS, real_data("node1", "Leader", 2, 7, THREE) | {"uptime": "3s"})
+    driver.rest("gateway", RestCall.STATUS, go_status_data("node1", "Leader", 2, 7, THREE) | {"uptime": "3s"})
     assert driver.state.term == 2
     assert driver.state.health.leader == "node1"
     assert driver.commit_index == 7

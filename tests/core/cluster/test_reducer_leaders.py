@@ -10,7 +10,7 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
-from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_live, types
+from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, three_node_driver, types
 
 NO_LEADER = "no watched node has a leader"
 
@@ -31,7 +31,7 @@ def test_three_reports_are_merged_with_one_leader_event() -> None:
 
 
 def test_election_is_one_leader_lost_and_one_leader_change() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(2)
     events = driver.frame("node1", "error", STOPPED)
     assert types(events) == ["error", "node_unreachable"]
@@ -57,7 +57,7 @@ def test_election_is_one_leader_lost_and_one_leader_change() -> None:
 
 
 def test_deposed_leader_with_a_lower_term_is_ignored() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(1)
     driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 2})
     driver.status("node3", term=2, leader="node2")
@@ -71,7 +71,7 @@ def test_deposed_leader_with_a_lower_term_is_ignored() -> None:
 
 
 def test_isolated_candidate_does_not_depose_leader() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     events = driver.frame("node3", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 9})
     assert types(events) == ["state_change", "term_change"]
     driver.wait(5)
@@ -81,7 +81,7 @@ def test_isolated_candidate_does_not_depose_leader() -> None:
 
 
 def test_same_leader_in_a_later_term_is_a_leader_change() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     events = driver.beat(term=3)
     assert types(events) == ["term_change", "leader_change"]
@@ -89,14 +89,14 @@ def test_same_leader_in_a_later_term_is_a_leader_change() -> None:
 
 
 def test_leader_that_reports_stepping_down_no_longer_leads() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     events = driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower", "term": 2})
     assert types(events) == ["state_change", "term_change"]
     assert driver.state.health.leader is None
 
 
 def test_status_timeout_does_not_depose_the_leader() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for second in range(0, 60, 5):
         driver.beat(commit=100 + second, but=("node1",))
         driver.wait(5)
@@ -127,7 +127,7 @@ def test_unmonitored_leader_lost_if_peers_report_none(state: str, term: int) -> 
 
 
 def test_repeated_candidacy_is_in_a_later_term() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for term in (2, 3):
         driver.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Candidate", "term": term})
     assert driver.observer("node2").report.latest_term == 3

@@ -19,7 +19,7 @@ from helios_protocol.messages import (
     ServerError,
     Status,
 )
-from tests.support.reducer_driver import THREE, ReducerDriver, real_data, types
+from tests.support.reducer_driver import THREE, ReducerDriver, go_status_data, types
 
 TOO_MANY = [f"peer{number}" for number in range(3_000)]
 STATS = {"count": 1, "avg_value_ms": 1.0, "min_value_ms": 1.0, "max_value_ms": 1.0, "p50_value_ms": 1.0}
@@ -34,7 +34,9 @@ def spec_status(node: str, peers: list[str], commit: int = 1) -> dict[str, objec
 def test_oversized_member_list_is_counted_and_ignored(*, is_real: bool) -> None:
     driver = ReducerDriver("node1")
     driver.frame("node1", "status", spec_status("node1", ["node2", "node3"]))
-    data = real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)) if is_real else spec_status("node1", TOO_MANY, 2)
+    data = (
+        go_status_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)) if is_real else spec_status("node1", TOO_MANY, 2)
+    )
     assert types(driver.frame("node1", "status", data)) == []
     assert driver.state.members.keys() == set(THREE)
     assert driver.commit_index == 2
@@ -77,7 +79,7 @@ def test_many_metric_and_rpc_names_stay_within_limits() -> None:
 def test_rest_response_with_too_many_members_is_counted() -> None:
     driver = ReducerDriver("node1")
     driver.frame("node1", "status", spec_status("node1", ["node2", "node3"]))
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)))
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)))
     assert driver.state.members.keys() == set(THREE)
     assert driver.observer("node1").traffic.counters.partly_parsed == 1
 

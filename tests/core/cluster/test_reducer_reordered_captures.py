@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event import Event, LeaderChange
 from helios_desktop.core.model.observation import Kind, Observation
-from tests.support.reducer_driver import ReducerDriver, captured
+from tests.support.reducer_driver import ReducerDriver, load_capture
 
 pytestmark = pytest.mark.slow
 
@@ -46,7 +46,7 @@ def leadership_claims(observations: list[Observation]) -> set[tuple[str, int]]:
 def disorders(draw: st.DrawFn) -> tuple[str, list[Observation]]:
     """Return a capture whose messages were dropped, repeated and moved."""
     name = draw(st.sampled_from(NAMES))
-    original = captured(CAPTURES / f"{name}.jsonl")
+    original = load_capture(CAPTURES / f"{name}.jsonl")
     at = [number for number, observation in enumerate(original) if observation.kind is Kind.FRAME]
     if not at:
         return name, original

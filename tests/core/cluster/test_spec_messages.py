@@ -12,7 +12,7 @@ from helios_desktop.core.model.change_text import describe_change
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.polling import messages_to_poll
 from tests.support.reducer_driver import NS, ReducerDriver, types
-from tests.support.spec_messages import GATEWAY, Guide, reconnect, restart
+from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect, restart
 from tests.support.spec_server import EXAMPLES
 
 
@@ -33,7 +33,7 @@ from tests.support.spec_server import EXAMPLES
     ],
 )
 def test_headline_begins_with_what_is_known(fields: dict[str, Any], headline: str, detail: str) -> None:
-    driver = Guide(**fields)
+    driver = SpecDriver(**fields)
     driver.frame(GATEWAY, "status", driver.data | {"commit_index": 2000, "last_applied": 2000})
     driver.tick()
     health = driver.state.health
@@ -44,7 +44,7 @@ def test_headline_begins_with_what_is_known(fields: dict[str, Any], headline: st
 
 
 def test_error_is_an_event_and_changes_nothing() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
     before = driver.observer(GATEWAY).report
     assert types(driver.frame(GATEWAY, "error", EXAMPLES["error"])) == ["error"]
@@ -55,7 +55,7 @@ def test_error_is_an_event_and_changes_nothing() -> None:
 
 
 def test_latency_is_valid_until_the_next_message() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.frame(GATEWAY, "latency", EXAMPLES["latency"])
     first_s = driver.now_ns / NS
     driver.run(60)
@@ -76,7 +76,7 @@ def test_latency_is_valid_until_the_next_message() -> None:
         assert not len(series.breaks_s)
 
 
-def step_down(driver: Guide) -> None:
+def step_down(driver: SpecDriver) -> None:
     driver.now_ns += NS // 2
     driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
 
@@ -84,8 +84,8 @@ def step_down(driver: Guide) -> None:
 @pytest.mark.parametrize(
     ("end", "kinds"), [(reconnect, "rpc_range gauge"), (restart, "rpc_range gauge"), (step_down, "rpc_range")]
 )
-def test_value_ends_with_its_connection_process_or_role(end: Callable[[Guide], None], kinds: str) -> None:
-    driver = Guide()
+def test_value_ends_with_its_connection_process_or_role(end: Callable[[SpecDriver], None], kinds: str) -> None:
+    driver = SpecDriver()
     driver.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
     driver.frame(GATEWAY, "latency", EXAMPLES["latency"])
     driver.frame(GATEWAY, "custom_metrics", {"queue": {"type": "gauge", "value": 3}})
@@ -99,7 +99,7 @@ def test_value_ends_with_its_connection_process_or_role(end: Callable[[Guide], N
 
 
 def test_omitted_metric_keeps_timestamp_and_ends_series() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     queue = {"queue": {"type": "gauge", "value": 3}}
     driver.frame(
         GATEWAY, "custom_metrics", queue | {"idle": {"type": "gauge", "value": 1}} | EXAMPLES["custom_metrics"]
@@ -116,7 +116,7 @@ def test_omitted_metric_keeps_timestamp_and_ends_series() -> None:
 
 @pytest.mark.parametrize("is_nested", [False, True])
 def test_count_and_sum_histogram_gives_interval_mean(is_nested: bool) -> None:
-    driver = Guide()
+    driver = SpecDriver()
     for totals in (
         {"count": 10, "sum": 1.0},
         {"count": 12, "sum": 2.0},
@@ -133,7 +133,7 @@ def test_count_and_sum_histogram_gives_interval_mean(is_nested: bool) -> None:
 
 @pytest.mark.parametrize("count", [3, None])
 def test_gauge_keeps_its_value_beside_a_count(count: int | None) -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.frame(GATEWAY, "custom_metrics", {"load": {"type": "gauge", "value": 7.5, "count": count}})
     driver.run(5)
     assert [set(series.values) for key, series in driver.series.items() if key.kind == "gauge"] == [{7.5}]
@@ -153,7 +153,7 @@ def gauge(code: str) -> dict[str, object]:
     ],
 )
 def test_each_label_set_has_own_series(messages: list[object]) -> None:
-    driver = Guide()
+    driver = SpecDriver()
     for _period in range(3):
         for message in messages:
             driver.frame(GATEWAY, "custom_metrics", message)
@@ -167,7 +167,7 @@ def test_each_label_set_has_own_series(messages: list[object]) -> None:
 def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -> None:
     leader = {"state": "Leader", "leader": "node1"}
     follower = {"state": "Follower", "leader": "node2"}
-    driver = Guide(**(leader if was_leader else follower))
+    driver = SpecDriver(**(leader if was_leader else follower))
     driver.events.clear()
     reconnect(driver, gap_s)
     driver.data |= (follower if was_leader else leader) | {"term": 6}
@@ -179,7 +179,7 @@ def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -
 
 
 def test_election_between_two_statuses_keeps_its_time() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     step_down(driver)
     driver.run(10)
     assert "leader_change" in types(driver.events)
@@ -187,7 +187,7 @@ def test_election_between_two_statuses_keeps_its_time() -> None:
 
 
 def test_unknown_health_lasts_from_when_the_node_was_last_seen() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.run(60)
     silent_ns = driver.now_ns
     driver.wait(20)
@@ -196,7 +196,7 @@ def test_unknown_health_lasts_from_when_the_node_was_last_seen() -> None:
 
 
 def test_membership_changes_are_named_in_the_order_of_time() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     for kind, peers in (("added", ["node2", "node3", "node4"]), ("removed", ["node2", "node3"])):
         driver.frame(GATEWAY, "peer_change", {"event_type": kind, "peer_id": "node4"})
         driver.data["peers"] = peers
@@ -206,7 +206,7 @@ def test_membership_changes_are_named_in_the_order_of_time() -> None:
 
 @pytest.mark.parametrize("empty", [{"peers": []}, {"peers": None}, {}])
 def test_peer_stays_removed_for_any_empty_list_encoding(empty: dict[str, Any]) -> None:
-    driver = Guide(peers=["node2"])
+    driver = SpecDriver(peers=["node2"])
     driver.frame(GATEWAY, "peer_change", {"event_type": "removed", "peer_id": "node2"})
     del driver.data["peers"]
     driver.data |= empty
@@ -234,7 +234,7 @@ def test_node_without_peer_list_is_shown_but_not_healthy() -> None:
     ],
 )
 def test_null_deletes_a_metric_and_empty_data_deletes_none(deletion: object) -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.frame(GATEWAY, "custom_metrics", EXAMPLES["custom_metrics"])
     assert types(driver.frame(GATEWAY, "custom_metrics", deletion)) == ["custom_metrics"]
     metrics = driver.observer(GATEWAY).report.metrics
@@ -243,7 +243,7 @@ def test_null_deletes_a_metric_and_empty_data_deletes_none(deletion: object) -> 
 
 
 def test_topics_that_stay_silent_are_not_requested_over_rest() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.run(120)
     assert not messages_to_poll(driver.state, driver.observer(GATEWAY), driver.now_ns)
 
@@ -256,7 +256,7 @@ def test_messages_before_the_first_status_are_drawn() -> None:
 
 
 def test_commit_rate_continues_after_the_node_steps_down() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.run(10)
     driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
     driver.run(30)

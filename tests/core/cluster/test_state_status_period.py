@@ -7,12 +7,12 @@ from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.member_report import Capabilities
 from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation
-from tests.support.reducer_driver import NS, THREE, ReducerDriver, three_live, types
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, three_node_driver, types
 
 
 def connected(period_s: int) -> ReducerDriver:
     """Return a healthy cluster whose source sends a status every `period_s`."""
-    driver = three_live()
+    driver = three_node_driver()
     capabilities = Capabilities(status_period_ns=period_s * NS)
     observers = {name: replace(item, capabilities=capabilities) for name, item in driver.state.observers.items()}
     driver.state = replace(driver.state, observers=observers)

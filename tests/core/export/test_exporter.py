@@ -23,7 +23,7 @@ from helios_desktop.core.system.files import DATABASE_SUFFIXES, LOCK_SUFFIX, Wri
 from helios_desktop.core.timeline.row import Query
 from tests.support.cancelling import cancelled_if
 from tests.support.files import names_in
-from tests.support.journals import NS, START_NS, events_from, frame, in_memory, write_journal
+from tests.support.journals import NS, START_NS, events_from, frame, make_live_update, write_journal
 from tests.support.systems import posix_files
 
 NO_START = EventFilter(hidden_types=frozenset({"start"}))
@@ -39,7 +39,9 @@ def write(
     zone: tzinfo | None = UTC,
     event_filter: EventFilter = NO_START,
 ) -> int:
-    source = events if isinstance(events, EventSource) else EventSource(None, in_memory(events), "Demo", dropped=3)
+    source = (
+        events if isinstance(events, EventSource) else EventSource(None, make_live_update(events), "Demo", dropped=3)
+    )
     request = ExportRequest(file_format, EXPORTED_NS, Query(filter=event_filter), zone)
     return write_export(path, source, request, progress=progress).count
 
@@ -52,7 +54,7 @@ def many_events() -> list[Event]:
 def test_json_lines_begin_with_the_metadata(tmp_path: Path, many_events: list[Event]) -> None:
     path = tmp_path / "events.jsonl"
     source = EventSource(
-        None, in_memory(many_events[:250]), "Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3
+        None, make_live_update(many_events[:250]), "Demo", addresses=("http://a:8080", "http://b:8081"), dropped=3
     )
     event_filter = EventFilter(
         text="number", severities=frozenset({Severity.WARNING}), hidden_nodes=frozenset({"node2", "node1"})

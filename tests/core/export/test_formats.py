@@ -19,7 +19,7 @@ from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import format_timestamp
-from tests.core.timeline.streams import STREAMS, played
+from tests.core.timeline.streams import STREAMS, play_stream
 from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.examples import examples
 from tests.support.timelines import journal_of, rows_of
@@ -45,7 +45,7 @@ def marks_in(lines: Sequence[str], markers: Sequence[str]) -> list[str]:
 @examples(25)
 @given(STREAMS)
 def test_non_periodic_messages_exported_once_in_order(stream: list[tuple[str, float]]) -> None:
-    observations, markers = played(stream)
+    observations, markers = play_stream(stream)
     with TemporaryDirectory() as folder, journal_of(observations, path := Path(folder, "a.journal")) as reader:
         lines = {file_format: lines_of(path, file_format, Query()) for file_format in Format}
         rows = rows_of(read_timeline(reader))

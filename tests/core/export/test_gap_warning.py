@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import ALL_KINDS, Query
 from helios_protocol.timestamps import NS
-from tests.support.reducer_driver import THREE, three_live
+from tests.support.reducer_driver import THREE, three_node_driver
 from tests.support.reports import real_recording, record
 
 
@@ -76,7 +76,7 @@ def test_downtime_is_listed_without_warning(tmp_path: Path, name: str) -> None:
 @pytest.mark.parametrize(("lost_nodes", "has_warning"), [(("node3",), False), (THREE, True)])
 def test_ongoing_disconnection(tmp_path: Path, lost_nodes: tuple[str, ...], *, has_warning: bool) -> None:
     """One unreachable node is reported as a fault, but losing every connection leaves the monitor without data."""
-    driver = three_live()
+    driver = three_node_driver()
     for node in lost_nodes:
         driver.phase(node, Phase.BACKOFF, Cause.UNREACHABLE, 1)
     for index in range(1_000, 1_012):

@@ -15,7 +15,7 @@ from helios_desktop.core.timeline.row import Query
 from helios_desktop.core.timeline.timeline import LiveUpdate
 from helios_protocol.endpoints import RestCall
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.reducer_driver import NS, THREE, ReducerDriver, real_data, three_live
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, go_status_data, three_node_driver
 from tests.support.reports import record
 
 
@@ -23,14 +23,14 @@ def test_only_gateways_that_sent_data_have_a_line() -> None:
     driver = ReducerDriver()
     driver.phase("gw1:8443", Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.phase("gw2:8443", Phase.BACKOFF, Cause.REFUSED)
-    driver.rest("gw1:8443", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    driver.rest("gw1:8443", RestCall.STATUS, go_status_data("node1", "Leader", 3, 5, THREE))
     assert quality_lines(driver.state) == [
         "gw1:8443 (node1): 0 messages, about 0 dropped, 0 notifications, 1 REST response"
     ]
 
 
 def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(5)
     driver.live("node1")

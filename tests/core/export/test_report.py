@@ -28,8 +28,17 @@ from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.cancelling import cancelled_if
 from tests.support.etcd.captures import observations as etcd_observations
 from tests.support.etcd.fake_cluster import FakeEtcdCluster, without_metrics
-from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, captured, latency, peer, three_live
-from tests.support.reports import Element, opening, record, record_with_a_hole, report, section, sentences
+from tests.support.reducer_driver import (
+    NS,
+    START_S,
+    THREE,
+    ReducerDriver,
+    latency,
+    load_capture,
+    peer,
+    three_node_driver,
+)
+from tests.support.reports import Element, event_row_texts, record, record_with_gap, report, section, summary_paragraphs
 from tests.support.timelines import rows_of
 
 SECTIONS = ["What happened", "Evidence", "What to do"]
@@ -57,7 +66,7 @@ def headings(page: Element) -> list[str]:
 @pytest.fixture(scope="module")
 def stop_recording(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Record the capture in which the leader of a real cluster is stopped."""
-    observations = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    observations = load_capture(captures / "leader_stopped_election_upstream_wiring.jsonl")
     return record(tmp_path_factory.mktemp("stopped") / "stopped.helios", observations)
 
 
@@ -67,10 +76,15 @@ def test_first_page_of_a_stopped_leader(stop_recording: Path) -> None:
     assert headings(page) == [*SECTIONS, "Terms", *APPENDIX]
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
     assert page.one("h1").text == "node-1 was probably down for 26 s"
-    assert opening(page)["At the end"] == "Healthy since 08:00:27; node-2 is leader."
-    assert opening(page)["Cause"].endswith("The process of the leader probably ended, or its machine went down.")
-    assert opening(page)["Impact on writes"] == "Writes may have paused for up to 5.7 s between 08:00:01 and 08:00:06."
-    assert sentences(page)[0] == "08:00:01 node-1, the leader, was probably down. · 08:00:27 · 26 s"
+    assert summary_paragraphs(page)["At the end"] == "Healthy since 08:00:27; node-2 is leader."
+    assert summary_paragraphs(page)["Cause"].endswith(
+        "The process of the leader probably ended, or its machine went down."
+    )
+    assert (
+        summary_paragraphs(page)["Impact on writes"]
+        == "Writes may have paused for up to 5.7 s between 08:00:01 and 08:00:06."
+    )
+    assert event_row_texts(page)[0] == "08:00:01 node-1, the leader, was probably down. · 08:00:27 · 26 s"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[-1].text
     assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")
@@ -95,7 +109,7 @@ def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: py
     monkeypatch.setattr("tests.support.reports.CHECKPOINT_EVERY", 100)
     for module in (role_spans, seek):
         monkeypatch.setattr(module, "MAX_ROLE_SPANS", 50)
-    driver = three_live()
+    driver = three_node_driver()
     play_seconds(driver, 60, "node3")
     for term in range(2, 70):
         driver.beat("node1", 2, term, but=("node3",))
@@ -199,18 +213,18 @@ def test_range_that_begins_within_an_incident(stop_recording: Path) -> None:
     page = report(stop_recording, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
     assert page.one("header").classes() == {"degraded"}
     assert page.one("h1").text.startswith("node-1 was probably down")
-    assert opening(page)["At the end"].startswith("Not resolved at 08:00:20.")
+    assert summary_paragraphs(page)["At the end"].startswith("Not resolved at 08:00:20.")
     assert "probably down, 08:00:10.000 to 08:00:20.000" in lanes(page)
 
 
 @pytest.mark.slow
 def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     play_seconds(driver, 60)
     page = report(record(tmp_path / "quiet.helios", driver.observations))
     assert headings(page) == ["What happened", "What was checked", "What could not be checked", *APPENDIX]
     assert page.one("h1").text == "No incidents"
-    assert opening(page)["At the end"] == "Healthy; node1 is leader."
+    assert summary_paragraphs(page)["At the end"] == "Healthy; node1 is leader."
     assert [element.text for element in page.all("bdi", class_="line")] == ["cluster"]
 
 
@@ -245,8 +259,8 @@ def test_missing_data_is_reported(tmp_path: Path) -> None:
     second.live(*THREE)
     play_seconds(second, 30, "node2", 4)
     page = report(record(tmp_path / "runs.helios", driver.observations, second.observations))
-    assert "There is no data for 35 min" in opening(page)["Impact on writes"]
-    text = sentences(page)
+    assert "There is no data for 35 min" in summary_paragraphs(page)["Impact on writes"]
+    text = event_row_texts(page)
     assert text == [
         "08:00:00 Recording started. node1 was leader, term 1.",
         "08:01:00 Helios Desktop lost its connection to node1, node2 and node3 (unreachable) · 08:31:00 · 30 min",
@@ -259,7 +273,7 @@ def test_missing_data_is_reported(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_report_resumes_at_checkpoint_after_write_error(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     play_seconds(driver, 30)
     before = len(driver.observations)
     play_seconds(driver, 30, "node3", 6)
@@ -267,11 +281,11 @@ def test_report_resumes_at_checkpoint_after_write_error(tmp_path: Path) -> None:
     play_seconds(driver, 30, "node3", 6)
     observations = driver.observations
     page = report(
-        record_with_a_hole(
+        record_with_gap(
             tmp_path / "hole.helios", observations[:before], observations[before:until], observations[until:]
         )
     )
-    assert "08:00:30 No data. Nothing was recorded: disk full. · 08:01:00 · 30 s" in sentences(page)
+    assert "08:00:30 No data. Nothing was recorded: disk full. · 08:01:00 · 30 s" in event_row_texts(page)
     assert lanes(page)[-1].startswith("leader, term 6")
 
 
@@ -290,7 +304,7 @@ def test_events_of_an_older_version_are_shown_as_recorded(stop_recording: Path, 
 
 
 def test_simulated_data_is_labelled(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for gateway in driver.state.observers:
         driver.frame(gateway, "pong", {}, simulated=True)
     page = report(record(tmp_path / "demo.helios", driver.observations))
@@ -310,7 +324,7 @@ def test_filter_applies_to_the_listed_events(stop_recording: Path) -> None:
 
 @pytest.mark.slow
 def test_notes_are_listed(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     play_seconds(driver, 30)
     path = record(tmp_path / "notes.helios", driver.observations)
     start_ns = START_S * NS
@@ -326,7 +340,7 @@ def test_notes_are_listed(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.text("node1", '{"type":"strange","data":"' + "x" * MAX_RAW_LENGTH + '"}')
     for number in range(MAX_EVENTS):
         driver.frame("node1", f"strange{number % 7}", {"n": number})
@@ -338,7 +352,7 @@ def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
     assert len(events.one("ol").all("li")) == MAX_EVENTS
     assert f"The first {MAX_EVENTS} are shown." in events.text
     assert "28 more characters are in the recording." in events.text
-    assert len(sentences(page)) == MAX_LINES
+    assert len(event_row_texts(page)) == MAX_LINES
     assert re.search(r"And \d+ more\.", section(page, "What happened").text)
 
 
@@ -398,7 +412,7 @@ def test_snapshots_dropped_first_at_event_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, snapshots: int, errors: int, note: str
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.MAX_EVENTS", 3)
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(1)
     for number in range(snapshots):
         driver.frame("node1", "snapshot", {"index": 1_000 + number})
@@ -428,4 +442,4 @@ def test_only_selected_incident_is_described(tmp_path: Path) -> None:
     )
     assert page.one("h1").text.startswith("b was down")
     assert page.one("header").classes() == set(), "this one is over"
-    assert [line.split()[1] for line in sentences(page) if "down" in line] == ["b", "c"]
+    assert [line.split()[1] for line in event_row_texts(page) if "down" in line] == ["b", "c"]

@@ -36,7 +36,7 @@ from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault
 from tests.support.reports import record, report
-from tests.support.spec_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, SpecDriver
 from tests.support.spec_server import EXAMPLES
 
 SPAN = (0, COLUMNS * NS)
@@ -103,7 +103,7 @@ def test_extreme_value_is_limited_to_incident() -> None:
 
 
 def test_latency_without_percentiles_has_a_graph_per_kind_of_rpc() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     vote = {"count": 2, "avg_value_ms": 7, "min_value_ms": 6, "max_value_ms": 80}
     driver.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote} | EXAMPLES["latency"]["aggregated"]})
     driver.run(60)
@@ -172,9 +172,9 @@ def test_lane_ends_with_the_chart_and_an_outage_is_not_hatched() -> None:
     assert [(bar.kind, bar.x, bar.width) for bar in report_chart.shades] == [("tint", 75, 25), ("stop", 10, 5)]
 
 
-def server_with_totals() -> Guide:
+def server_with_totals() -> SpecDriver:
     """Return a server whose latency is 2.54 ms, except for most of the time, when it is 100 ms."""
-    driver = Guide()
+    driver = SpecDriver()
     for number, sum_ms in enumerate(accumulate([2.54] * 10 + [100] * 16 + [2.54] * 4), 1):
         stats = {"count": 100 * number, "avg_value_ms": sum_ms / number, "min_value_ms": 0.1, "max_value_ms": 9_000}
         driver.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})

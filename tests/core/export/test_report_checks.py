@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.etcd.live.metrics import FIELDS
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.reducer_driver import NS, START_S, ReducerDriver, three_live
+from tests.support.reducer_driver import NS, START_S, ReducerDriver, three_node_driver
 from tests.support.reports import Element, record, report, section
 
 
@@ -61,7 +61,7 @@ def test_healthy_etcd_lists_worst_values_and_limits(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 def test_cluster_without_metrics_and_writes_is_not_cleared(tmp_path: Path) -> None:
-    page = report(record(tmp_path / "idle.helios", beat(three_live(), 20, writes=False).observations))
+    page = report(record(tmp_path / "idle.helios", beat(three_node_driver(), 20, writes=False).observations))
     assert findings(page)["Writes"] == "No write was seen, so it is unknown whether writes worked."
     assert "Measurements" not in findings(page)
     assert "Disks, database and load were not measured." in section(page, "What could not be checked").text
@@ -69,7 +69,7 @@ def test_cluster_without_metrics_and_writes_is_not_cleared(tmp_path: Path) -> No
 
 @pytest.mark.slow
 def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
-    driver = beat(three_live(), 20, writes=True)
+    driver = beat(three_node_driver(), 20, writes=True)
     for _second in range(40):
         driver.wait(1)
     page = report(record(tmp_path / "gap.helios", beat(driver, 20, writes=True).observations))
@@ -146,7 +146,7 @@ def test_only_an_unbroken_term_rules_out_an_election(spans: tuple[LeadershipSpan
 
 def test_times_without_writes_and_with_only_logs_are_named() -> None:
     writes = WriteHistory(advances=tuple(WriteProgress(1, 0, at_s * NS) for at_s in (90, 115, 130)))
-    observer = three_live().observer("node1")
+    observer = three_node_driver().observer("node1")
     observer = replace(observer, freshness=replace(observer.freshness, last_status_ns=148 * NS))
     state = replace(STATE, writes=writes, observers={"node1": observer, "down": ObserverState("down")})
     after_gap = replace(state, writes=replace(writes, since_ns=147 * NS))

@@ -13,14 +13,14 @@ from helios_desktop.core.model.formatting import TimeFormatter
 from helios_desktop.core.model.text_utils import names_text
 from helios_protocol.timestamps import NS
 from tests.support.examples import IS_FUZZING
-from tests.support.reducer_driver import THREE, latency, peer, three_live
+from tests.support.reducer_driver import THREE, latency, peer, three_node_driver
 from tests.support.reports import record
 
 
 def peak_bytes(path: Path, observations: int) -> int:
     """Return the peak memory use of a report with this number of observations."""
     if not path.exists():
-        driver = three_live()
+        driver = three_node_driver()
         leader = "node1"
         term = 1
         beats = 0

@@ -25,7 +25,7 @@ from helios_desktop.core.timeline.row import Query
 from helios_desktop.core.timeline.timeline import LiveUpdate
 from tests.support.incidents import incident_of
 from tests.support.reducer_driver import NS, START_S, THREE
-from tests.support.reports import opening, real_recording, report, section, sentences
+from tests.support.reports import event_row_texts, real_recording, report, section, summary_paragraphs
 
 IMPACT = "Impact on writes"
 
@@ -78,7 +78,7 @@ def test_report_and_markdown_of_two_failures_begin_alike(tmp_path: Path) -> None
     add_note(path, new_note("Paged.", at_ns, at_ns))
     page = report(path, zone=UTC)
 
-    texts = opening(page)
+    texts = summary_paragraphs(page)
     assert texts == markdown_opening(EventSource(path))
     assert texts.pop("Notes").endswith(" Paged.")
     assert texts == {
@@ -88,7 +88,14 @@ def test_report_and_markdown_of_two_failures_begin_alike(tmp_path: Path) -> None
         "Cause": "node1 was down, and then node3 too, so there was no quorum.",
         "At the end": "Healthy since 16:17:33; node2 is leader.",
     }
-    assert [line.split()[1] for line in sentences(page)] == ["node1,", "node2", "node3", "Writes", "Note:", "node2"]
+    assert [line.split()[1] for line in event_row_texts(page)] == [
+        "node1,",
+        "node2",
+        "node3",
+        "Writes",
+        "Note:",
+        "node2",
+    ]
     assert "Do the same for node3 (16:16:26)." in section(page, "What to do").text
 
 

@@ -23,7 +23,7 @@ from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from helios_protocol.timestamps import NS
 from tests.support.files import FIXTURES
-from tests.support.reducer_driver import THREE, ReducerDriver, three_live
+from tests.support.reducer_driver import THREE, ReducerDriver, three_node_driver
 from tests.support.reports import real_recording, record, report
 
 EXPECTED = FIXTURES / "exports"
@@ -44,7 +44,7 @@ def run(driver: ReducerDriver, seconds: int, leader: str = "node1", term: int = 
 @pytest.fixture(scope="module")
 def night(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Give a recording with repeats, a lost connection to two nodes, an election, a note, and rows outside `RANGE`."""
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node1", "error", {"error": "before the range"})
     run(driver, 10)
     for number, node in enumerate(THREE):
@@ -122,7 +122,7 @@ def test_real_cluster_report_wording(tmp_path: Path, name: str, seconds: int | N
 
 
 def test_helios_output_has_no_etcd_terms(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     run(driver, 30)
     assert WORDS_OF_ETCD.findall(report(record(tmp_path / "calm.helios", driver.observations)).one("body").text) == []
     steps = (step for rule in rules_for(HELIOS_SOURCE) for step in (*rule.advice, *(rule.review or ())))

@@ -10,7 +10,7 @@ from helios_desktop.core.graphs.samples import merged_spans
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.timeline.timeline import read_timeline
 from helios_protocol.timestamps import NS
-from tests.support.helios_days import record_days
+from tests.support.long_history import record_days
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from helios_desktop.core.model.times import TimeBounds
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.spec_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, SpecDriver
 
 
 def bands_of(state: ClusterState) -> list[Band]:
@@ -20,7 +20,7 @@ def bands_of(state: ClusterState) -> list[Band]:
 
 
 def test_handover_has_a_band_for_as_long_as_its_label_says() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.run(30)
     seen_ns = driver.now_ns
     driver.data |= {"state": "Follower", "leader": "node2", "term": 6}
@@ -62,7 +62,7 @@ def test_only_the_certain_part_of_a_harmful_outage_is_red(
 
 
 def test_lost_connection_is_a_band_also_after_it_is_back() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     last_ns = driver.now_ns - 5 * NS
     driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(20)
@@ -72,7 +72,7 @@ def test_lost_connection_is_a_band_also_after_it_is_back() -> None:
 
 
 def test_disconnect_stays_hatched_next_to_status_off() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     last_ns = driver.now_ns - 5 * NS
     driver.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(60)

@@ -15,7 +15,7 @@ from helios_desktop.core.graphs.definitions import (
     standard_graphs,
 )
 from tests.support.fakes import FakeCluster
-from tests.support.reducer_driver import ReducerDriver, three_live
+from tests.support.reducer_driver import ReducerDriver, three_node_driver
 
 
 @pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer", "sender", "delay"}))
@@ -51,7 +51,7 @@ def test_each_choice_of_latency_has_its_title_and_lines() -> None:
         SeriesKey("rpc_range", "snapshot", "max"),
         SeriesKey("rpc_range", "snapshot", "interval mean"),
     ]
-    state = three_live().state
+    state = three_node_driver().state
     choices = latency_choices(keys, lambda _key: 1)
     graphs = [latency_graph(keys, rpc, name) for rpc, names in choices.items() for name in names]
     assert [
@@ -77,4 +77,7 @@ def test_empty_graphs_of_a_single_member_say_so() -> None:
     single_node = ReducerDriver("node1")
     single_node.beat(members=("node1",))
     for graph in standard_graphs()[:2]:
-        assert [" only " in graph.placeholder(driver.state) for driver in (single_node, three_live())] == [True, False]
+        assert [" only " in graph.placeholder(driver.state) for driver in (single_node, three_node_driver())] == [
+            True,
+            False,
+        ]

@@ -15,7 +15,7 @@ from helios_desktop.core.timeline.fault_bars import fault_bars
 from helios_desktop.core.timeline.row import Row
 from helios_protocol.timestamps import NS
 from tests.core.timeline.periods import fault, outage
-from tests.support.reducer_driver import three_live
+from tests.support.reducer_driver import three_node_driver
 
 
 def role(name: Role | None, since_s: int, reach: Reachability = Reachability.REACHABLE) -> RoleSpan:
@@ -72,7 +72,7 @@ def test_worst_fault_shown_and_minor_fault_keeps_star() -> None:
 def test_removed_member_has_a_lane_only_in_its_time() -> None:
     follower = role(Role.FOLLOWER, 0)
     roles = {"node1": (follower,), "early": (follower, role(None, 15)), "late": (follower, role(None, 70))}
-    lanes = lanes_of(ClusterState(members=three_live().state.members, role_spans=roles), since_s=20)
+    lanes = lanes_of(ClusterState(members=three_node_driver().state.members, role_spans=roles), since_s=20)
     assert lanes.nodes == ["late", "node1"]
     assert bars(lanes.of_node("late")) == [(0, 70, "follower")]
 

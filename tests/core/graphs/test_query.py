@@ -45,7 +45,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.net.credentials import Credentials
 from tests.support.examples import examples
 from tests.support.journals import ABOUT, NS, OBSERVER, START_NS, status
-from tests.support.reducer_driver import three_live
+from tests.support.reducer_driver import three_node_driver
 
 RATE: Final = SeriesKey("commit_rate", "", "value")
 PERIOD_S: Final = 5
@@ -184,7 +184,7 @@ def test_periods_clipped_and_only_samples_have_message(tmp_path: Path) -> None:
 
 
 def test_sample_message_matches_time_or_leader() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(2)
     driver.status("node2")
     messages = [message_of(driver.state, RATE, driver.now_ns - ago_s * NS) for ago_s in (0, 1, 3)]

@@ -22,14 +22,14 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import plain_numbers, rate_text
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.reducer_driver import three_live
+from tests.support.reducer_driver import three_node_driver
 
 GRAPHS = {graph.key: graph for graph in standard_graphs()}
 LAG, COMMITS = replace(GRAPHS["lag"], threshold=8), GRAPHS["commit_rate"]
 LOW, STEPS, RARE = replace(LAG, is_low_bad=True), replace(LAG, is_stepped=True), replace(LAG, valid_s=math.inf)
 SCALE = TimeScale(100 * NS, 160 * NS, 60)
 SPIKE, FLAT = "1 1 1 1 1 1 9 3 2 2 2 2 2", "4 " * 13
-LED_BY_NODE1 = three_live().state
+LED_BY_NODE1 = three_node_driver().state
 
 
 def samples(text: str) -> Samples:

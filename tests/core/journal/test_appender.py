@@ -25,7 +25,7 @@ from helios_desktop.core.journal.writer_thread import ITEM_BYTES, OpenResult
 from helios_desktop.core.model.formatting import amount_text
 from tests.core.journal.recording import a_run, faulty, read, recording, sqlite_error
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
-from tests.support.journal_checks import check_whole
+from tests.support.journal_checks import check_journal_integrity
 from tests.support.systems import removes_open_file
 from tests.support.waiting import until
 
@@ -84,7 +84,7 @@ async def test_recorded_observations_are_read_in_order(tmp_path: Path) -> None:
         assert checkpoint.state.startswith(f"state after {checkpoint.seq}".encode())
         assert checkpoint.seq >= 2 * CHECKPOINT_EVERY
     with closing(open_journal(path)) as connection:
-        check_whole(connection)
+        check_journal_integrity(connection)
 
 
 async def test_second_run_continues_the_same_file(tmp_path: Path) -> None:
@@ -288,7 +288,7 @@ async def test_disk_errors_cause_no_loss_or_duplicates(tmp_path: Path, seed: int
     assert await appender.close() == 0
     assert read(path) == [observation.observation for observation in stream.seen]
     with closing(open_journal(path)) as connection:
-        check_whole(connection)
+        check_journal_integrity(connection)
 
 
 async def test_nothing_is_written_if_disk_space_is_low(tmp_path: Path) -> None:
@@ -517,7 +517,7 @@ async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: 
     assert [seq for seq, _ in rows] == list(range(rows[0][0], 20_001))
     assert [item for _, item in rows] == [item.observation for item in live.stream.seen[-len(rows) :]]
     with closing(open_journal(path)) as connection:
-        check_whole(connection)
+        check_journal_integrity(connection)
 
 
 def _replace(path: Path, other: Path) -> None:

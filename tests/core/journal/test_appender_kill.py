@@ -12,7 +12,7 @@ from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
 from tests.core.journal.victim_processes import victims
 from tests.support.examples import IS_FUZZING
-from tests.support.journal_checks import check_whole
+from tests.support.journal_checks import check_journal_integrity
 from tests.support.systems import posix_processes
 
 KILLS: Final = 200 if IS_FUZZING else 20
@@ -37,7 +37,7 @@ def test_killed_recorder_loses_at_most_the_last_second(tmp_path: Path) -> None:
             seqs += count
             if number % CHECK_EVERY == 0:
                 with closing(open_journal(path)) as connection:
-                    check_whole(connection)
+                    check_journal_integrity(connection)
     with JournalReader(path) as reader:
         assert len(reader.runs()) == KILLS
         assert reader.extent().observations == reader.extent().events == seqs > KILLS

@@ -18,7 +18,7 @@ from helios_desktop.core.journal.schema import CLOCK_DIFFERS
 from helios_desktop.core.journal.writer import RecordingGap, Writer
 from tests.core.journal.limited import PLENTY, SEGMENT, JournalWithLimits, run
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
-from tests.support.journal_checks import check_whole, event_numbers
+from tests.support.journal_checks import check_journal_integrity, event_numbers
 
 SEGMENT_S: Final = SEGMENT * APART_NS / NS
 DAY_NS: Final = 86_400 * NS
@@ -31,7 +31,7 @@ def journal(tmp_path: Path) -> Iterator[JournalWithLimits]:
         writer = Writer(connection)
         writer.begin_run(START_NS, 1, "test", 1)
         yield JournalWithLimits(path, connection, writer, ObservationStream())
-        check_whole(connection)
+        check_journal_integrity(connection)
 
 
 def segments(*numbers: int) -> list[int]:

@@ -17,7 +17,7 @@ from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import Observation
 from tests.core.journal.stream import NS, START_NS, ObservationStream
 from tests.support.examples import IS_FUZZING
-from tests.support.journal_checks import check_headers, check_whole, event_numbers, observation_numbers
+from tests.support.journal_checks import check_headers, check_journal_integrity, event_numbers, observation_numbers
 
 pytestmark = [pytest.mark.slow, pytest.mark.fuzz, pytest.mark.timeout(900)]
 
@@ -163,7 +163,7 @@ class _JournalMachine(RuleBasedStateMachine):
         assert self.event_ids() == self.stream.events.keys() - self.gone_events
 
     def teardown(self) -> None:
-        check_whole(self.connection)
+        check_journal_integrity(self.connection)
         with JournalReader(self.path) as reader:
             rows = reader.rows(self.stream.events)
             for number, row in rows.items():

@@ -17,7 +17,7 @@ from helios_desktop.core.model.incident import Certainty, Incident, Outage
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.times import TimeBounds
 from helios_desktop.core.timeline.incident_description import describe_incident
-from tests.support.reducer_driver import NS, three_live
+from tests.support.reducer_driver import NS, three_node_driver
 
 OLD: Final = {
     "subject": "node2",
@@ -59,7 +59,7 @@ def test_summary_keeps_the_ending_and_the_count_of_outages() -> None:
 
 @pytest.mark.parametrize("key", [*OLD, "until_ns", "back_ns", "lingers_ns", "times", "ending", "severity", "faults"])
 def test_malicious_value_is_rejected_or_displayable(key: str) -> None:
-    state = three_live().state
+    state = three_node_driver().state
     checkpoint = json.loads(decompress(store(state), MAX_STATE_BYTES))
     del checkpoint["recent_findings"]
     for value in HOSTILE:

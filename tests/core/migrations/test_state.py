@@ -16,13 +16,13 @@ from helios_desktop.core.cluster.checkpoint_recovery import restore_checked, res
 from helios_desktop.core.migrations.state import upgrade_state
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
-from tests.core.cluster.checkpoints import packed
-from tests.support.reducer_driver import three_live
+from tests.core.cluster.checkpoints import pack_checkpoint
+from tests.support.reducer_driver import three_node_driver
 
 
 @pytest.fixture
 def current_json() -> bytes:
-    return decompress(store(three_live().state), MAX_STATE_BYTES)
+    return decompress(store(three_node_driver().state), MAX_STATE_BYTES)
 
 
 def test_current_state_is_unchanged(current_json: bytes) -> None:
@@ -33,9 +33,9 @@ def test_version_selects_steps(current_json: bytes) -> None:
     state = json.loads(current_json)
     del state["mixes_simulation"]
 
-    assert not restore(packed(state), 81).mixes_simulation
+    assert not restore(pack_checkpoint(state), 81).mixes_simulation
     with pytest.raises(CheckpointError, match="mixes_simulation"):
-        restore(packed(state), 82)
+        restore(pack_checkpoint(state), 82)
 
 
 def test_latency_intervals_are_added(current_json: bytes) -> None:
@@ -43,7 +43,7 @@ def test_latency_intervals_are_added(current_json: bytes) -> None:
     name = next(iter(state["observers"]))
     state["observers"][name]["latency_levels"] = {"append_entries": {"usual_ms": [1.0, 2.0]}}
 
-    (level,) = restore(packed(state), 86).observers[name].latency_levels.values()
+    (level,) = restore(pack_checkpoint(state), 86).observers[name].latency_levels.values()
 
     assert level.intervals_ns == (STATUS_PERIOD_NS, STATUS_PERIOD_NS)
 
@@ -54,19 +54,19 @@ def test_oversized_baseline_is_rejected(current_json: bytes) -> None:
     observer["latency_levels"] = {"append_entries": {"usual_ms": list(range(2_000))}}
 
     with pytest.raises(CheckpointError, match="length"):
-        restore(packed(state), 86)
+        restore(pack_checkpoint(state), 86)
 
 
 def test_roles_survive_unknown_layout(current_json: bytes) -> None:
-    checkpoint = packed(json.loads(current_json) | {"observers": {"a": {}}})
+    checkpoint = pack_checkpoint(json.loads(current_json) | {"observers": {"a": {}}})
 
-    assert restore_roles(checkpoint, FOLD_VERSION + 1) == three_live().state.role_spans
+    assert restore_roles(checkpoint, FOLD_VERSION + 1) == three_node_driver().state.role_spans
 
 
 @pytest.mark.parametrize("fold_version", [1, FOLD_VERSION + 1])
 @pytest.mark.parametrize("outages", [7, [None], [{}]])
 def test_unknown_format_falls_back(current_json: bytes, fold_version: int, outages: object) -> None:
-    checkpoint = packed(json.loads(current_json) | {"outages": outages})
+    checkpoint = pack_checkpoint(json.loads(current_json) | {"outages": outages})
 
     state = restore_checked(checkpoint, fold_version)
 

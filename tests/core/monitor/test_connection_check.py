@@ -24,9 +24,9 @@ from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.demo.embedded_gateway import embedded_gateway
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.support import spec_server
-from tests.support.go_gateway.answers import StubResponse, failure, success
 from tests.support.go_gateway.gateway import FakeGoGateway
 from tests.support.go_gateway.mode import Mode
+from tests.support.go_gateway.responses import StubResponse, failure, success
 from tests.support.trust import trusting
 
 ADMIN = Credentials("admin", "admin123")

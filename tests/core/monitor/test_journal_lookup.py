@@ -46,11 +46,11 @@ from helios_protocol.subscription import PING_FRAME
 from helios_protocol.timestamps import NS, format_timestamp
 from helios_system.tasks import in_background
 from tests.support.command_line import run
-from tests.support.helios_days import NODES, record_days, zero_page
+from tests.support.long_history import NODES, record_days, zero_page
 from tests.support.reducer_driver import ReducerDriver
 from tests.support.spec_server import EXAMPLES, message_text, spec_server
 from tests.support.systems import CONFIG_HOME, DATA_HOME
-from tests.support.timelines import followed, rows_of
+from tests.support.timelines import build_live_timeline, rows_of
 from tests.support.waiting import until
 
 NOW_S = 1_800_000_000
@@ -137,7 +137,7 @@ def next_morning(uptime: str = "90h", **status: object) -> list[Observation]:
     ],
 )
 def test_changes_since_the_last_run_get_rows(observations: list[Observation], expected: list[str]) -> None:
-    rows = rows_of(followed(observations))
+    rows = rows_of(build_live_timeline(observations))
     assert [row.text.replace("\xa0", " ") for row in rows if row.type != "start"] == expected
 
 
@@ -196,7 +196,7 @@ async def test_commands_read_the_history_of_a_cluster_that_is_down(
 def test_partitioned_old_leader_is_same_cluster() -> None:
     observations = next_morning(node_id="node2", leader="node2", peers=["node1", "node3"], term=4, commit_index=900)
     observations[4:4] = (replace(observation, observer="b") for observation in next_morning()[1:3])
-    assert "cluster_reset" not in [row.type for row in rows_of(followed(observations))]
+    assert "cluster_reset" not in [row.type for row in rows_of(build_live_timeline(observations))]
 
 
 @pytest.mark.slow

@@ -17,7 +17,7 @@ from helios_protocol.messages import (
     UptimeHistory,
 )
 from helios_protocol.subscription import subscribe_frame
-from tests.support.reducer_driver import ReducerDriver, real_data
+from tests.support.reducer_driver import ReducerDriver, go_status_data
 
 GATEWAY = "gw:8443"
 RAFT_OFF = "Raft not enabled\n"
@@ -75,7 +75,7 @@ def test_status_over_rest_is_used_and_reported_as_polled() -> None:
     driver = opened()
     for _beat in range(3):
         driver.wait(5)
-        driver.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
+        driver.rest(GATEWAY, RestCall.STATUS, go_status_data("node1", "Leader", 3, 50, ("node1", "node2")))
     assert why(driver) is Cause.STATUS_BY_REST
     assert driver.state.health.leader == "node1"
     assert driver.node("node1").is_stale is False
@@ -85,7 +85,7 @@ def test_status_over_rest_is_used_and_reported_as_polled() -> None:
 def test_blocked_websocket_is_replaced_by_polling() -> None:
     driver = ReducerDriver()
     driver.phase(GATEWAY, Phase.POLLING, Cause.SOCKET_BLOCKED)
-    driver.rest(GATEWAY, RestCall.STATUS, real_data("node1", "Leader", 3, 50, ("node1", "node2")))
+    driver.rest(GATEWAY, RestCall.STATUS, go_status_data("node1", "Leader", 3, 50, ("node1", "node2")))
     assert driver.state.health.leader == "node1"
     assert driver.node("node1").is_stale is False
     assert wanted(driver) == POLLED
@@ -119,7 +119,7 @@ def test_status_is_polled_once_after_the_leader_changed() -> None:
     old_leader = driver.observer("node1")
     assert Status in messages_to_poll(driver.state, old_leader, driver.now_ns)
     driver.wait(1)
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 2, 50, ("node1", "node2")))
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Follower", 2, 50, ("node1", "node2")))
     assert Status not in messages_to_poll(driver.state, driver.observer("node1"), driver.now_ns)
 
 

@@ -5,13 +5,13 @@ from pathlib import Path
 import pytest
 
 from tests.support.fakes import FakeCluster
-from tests.support.recordings import journal
+from tests.support.recordings import record_failover
 
 
 @pytest.fixture
 async def fake(tmp_path: Path) -> FakeCluster:
     """The cluster that was recorded."""
-    fake_monitor = await journal(tmp_path / "a.journal")
+    fake_monitor = await record_failover(tmp_path / "a.journal")
     await fake_monitor.monitor.close_recording()
     return fake_monitor
 

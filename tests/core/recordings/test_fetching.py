@@ -32,8 +32,8 @@ from helios_desktop.core.recordings.seek import position_at
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_protocol.timestamps import NS
 from tests.support import reports as reported
-from tests.support.journal_checks import check_whole
-from tests.support.reducer_driver import captured
+from tests.support.journal_checks import check_journal_integrity
+from tests.support.reducer_driver import load_capture
 
 pytestmark = pytest.mark.slow
 
@@ -95,7 +95,7 @@ class Pair:
 def pair(captures: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Pair:
     monkeypatch.setattr("helios_desktop.core.recordings.fetching.MAX_RECORDING_NS", 5 * NS)
     monkeypatch.setattr(reported, "CHECKPOINT_EVERY", 20)
-    observations = captured(captures / "leader_stopped_election_upstream_wiring.jsonl")
+    observations = load_capture(captures / "leader_stopped_election_upstream_wiring.jsonl")
     # A real clock does not give two observations the same nanosecond.
     return Pair(
         [replace(item, received_ns=item.received_ns + number) for number, item in enumerate(observations)], tmp_path
@@ -131,7 +131,7 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
         assert places[0].state == places[1].state
         assert new_samples(places[0].series, {}) == new_samples(places[1].series, {})
     with closing(open_journal(pair.laptop)) as connection:
-        check_whole(connection)
+        check_journal_integrity(connection)
 
 
 async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) -> None:
@@ -156,7 +156,7 @@ async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) ->
         assert [item for _seq, item in reader.observations()] == pair.seen
         assert not reader.gaps()
     with closing(open_journal(pair.laptop)) as connection:
-        check_whole(connection)
+        check_journal_integrity(connection)
 
 
 async def test_fetching_ends_when_retention_deletes_the_oldest_part(pair: Pair) -> None:

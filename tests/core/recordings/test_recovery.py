@@ -14,7 +14,7 @@ from helios_desktop.core.recordings.seek import position_at
 from helios_desktop.core.system.files import WriterLock, is_locked
 from tests.core.journal.life import without_pending
 from tests.support.fakes import START_S
-from tests.support.helios_days import record_days
+from tests.support.long_history import record_days
 
 
 def execute(path: Path, statement: str) -> list[int]:

@@ -9,7 +9,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.seek import EmptyRecordingError
 from tests.support.fakes import NS, START_S, FakeCluster
-from tests.support.recordings import NODES, begin, go_on
+from tests.support.recordings import NODES, advance_cluster, start_recorded_cluster
 
 
 async def test_empty_recording_cannot_be_replayed(tmp_path: Path, fake: FakeCluster) -> None:
@@ -31,9 +31,9 @@ async def test_replay_has_the_last_live_state(tmp_path: Path, fake: FakeCluster)
 async def test_opens_at_last_report_only_if_all_disconnected(
     tmp_path: Path, closed_nodes: tuple[str, ...], shown_s: int
 ) -> None:
-    fake = await begin(tmp_path / "a.journal")
+    fake = await start_recorded_cluster(tmp_path / "a.journal")
     fake.go_live()
-    go_on(fake, 13)  # with the last statuses after 11 s
+    advance_cluster(fake, 13)  # with the last statuses after 11 s
     for node in closed_nodes:
         fake.phase(node, Phase.CLOSED)
     fake.wait(1)

@@ -11,7 +11,7 @@ from helios_desktop.core.journal.writer_thread import RunInfo
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.seek import members_at, position_at, state_at
 from tests.support.fakes import NS, START_S, FakeCluster
-from tests.support.recordings import go_on, written
+from tests.support.recordings import advance_cluster, wait_until_written
 
 BEFORE_S, LOST_S, AFTER_S = 30, 20, 30
 
@@ -28,8 +28,8 @@ class JournalWithGaps:
         await self.appender.open()
         fake = FakeCluster(appender=self.appender)
         fake.go_live()
-        go_on(fake, BEFORE_S)
-        await written(fake)
+        advance_cluster(fake, BEFORE_S)
+        await wait_until_written(fake)
         return fake
 
     async def lose_some(self, fake: FakeCluster) -> None:
@@ -37,10 +37,10 @@ class JournalWithGaps:
         # Private attributes make the queue seem full without filling it.
         inbox = self.appender._queue
         capacity, inbox._max_bytes = inbox._max_bytes, 0
-        go_on(fake, LOST_S)
+        advance_cluster(fake, LOST_S)
         inbox._max_bytes = capacity
-        go_on(fake, AFTER_S)
-        await written(fake)
+        advance_cluster(fake, AFTER_S)
+        await wait_until_written(fake)
 
 
 @pytest.fixture
@@ -74,6 +74,6 @@ async def test_no_checkpoint_is_written_while_observations_are_lost(journal: Jou
     appender = journal.appender
     appender._writer_thread.needs_checkpoint = True
     appender._queue._max_bytes = 0
-    go_on(fake, 2)
+    advance_cluster(fake, 2)
     assert not appender.wants_checkpoint
     await fake.monitor.close_recording()

@@ -39,7 +39,7 @@ from tests.core.journal.life import (
 )
 from tests.support.cancelling import cancelled_if
 from tests.support.examples import examples
-from tests.support.journal_checks import check_whole, damage_page_of
+from tests.support.journal_checks import check_journal_integrity, damage_page_of
 
 FIRST_LIFE: Final = list(life(1, 200))
 SECOND_LIFE: Final = list(life(2, 150, FIRST_LIFE[-1].received_ns + 30 * NS))
@@ -94,7 +94,7 @@ def test_recording_is_a_single_valid_sqlite_file(journal: Path, tmp_path: Path) 
     with closing(sqlite3.connect(target)) as connection:
         assert connection.execute("PRAGMA application_id").fetchone() == (APPLICATION_ID,)
         assert connection.execute("PRAGMA journal_mode").fetchone() == ("delete",)
-        check_whole(connection)
+        check_journal_integrity(connection)
     with open_reader(target) as reader:
         reader.extent()
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
@@ -115,7 +115,7 @@ def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[i
         save(journal, target, CREATED_NS, since_ns=since_ns, until_ns=until_ns)
         assert kept_in(target) == expected
         with closing(sqlite3.connect(target)) as connection:
-            check_whole(connection)
+            check_journal_integrity(connection)
         with JournalReader(target) as part, JournalReader(journal) as source:
             seqs = [seq for seq, _ in part.observations()]
             for seq in seqs[:: max(1, len(seqs) // 5)] + seqs[-1:]:

@@ -24,7 +24,7 @@ from helios_desktop.core.recordings.seek import (
 )
 from tests.core.journal.life import without_pending
 from tests.support.fakes import NS, START_S
-from tests.support.recordings import begin, elect, events_of, go_on, latest_events
+from tests.support.recordings import advance_cluster, elect, events_of, latest_events, start_recorded_cluster
 
 
 @pytest.fixture
@@ -34,11 +34,11 @@ async def recording(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> tuple[Pa
     path = tmp_path / "a.journal"
     states = list[ClusterState]()
     for start_s in (1_700_000_000, 1_700_000_500):
-        fake = await begin(path, start_s)
+        fake = await start_recorded_cluster(path, start_s)
         # mypy cannot infer the type of a lambda with a default.
         fake.monitor.listen(lambda _observations, _events, item=fake: states.append(item.monitor.state))  # type: ignore[misc]
         fake.go_live()
-        go_on(fake, 30)
+        advance_cluster(fake, 30)
         elect(fake)
         await fake.monitor.close_recording()
     return path, states

@@ -36,7 +36,7 @@ from helios_desktop.etcd.live.scraper import MetricsResponse, Scraper
 from helios_desktop.service.overview import Overview
 from helios_protocol.messages import LAST_TIME_S
 from helios_protocol.timestamps import NS, format_timestamp
-from tests.core.cluster.captures import CAPTURES, seen
+from tests.core.cluster.captures import CAPTURES, capture_observations
 from tests.core.journal.life import without_completed
 from tests.support.etcd.captures import START_NS
 from tests.support.examples import examples
@@ -227,7 +227,7 @@ async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyP
     assert restore(store(projection.state)).health.leader == "n1"
 
 
-HELIOS: Final = [list(seen(capture))[:20] for capture in CAPTURES]
+HELIOS: Final = [list(capture_observations(capture))[:20] for capture in CAPTURES]
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@ from typing import Any
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.observation import Observation
-from tests.support.spec_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, SpecDriver
 from tests.support.spec_server import EXAMPLES
 
 PERIODIC = ("status", "latency", "uptime", "custom_metrics")
@@ -26,9 +26,9 @@ def message(name: str, place: int) -> tuple[str, dict[str, Any]]:
     return name, EXAMPLES.get(name, {}) | payloads.get(name, {})
 
 
-def played(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
+def play_stream(stream: Sequence[tuple[str, float]]) -> tuple[list[Observation], list[str]]:
     """Return the observations, and the word that only each message has that is not periodic."""
-    driver = Guide()
+    driver = SpecDriver()
     markers = []
     for place, (name, pause_s) in enumerate(stream):
         driver.frame(GATEWAY, *message(name, place), mark=f"mark{place}x")

@@ -15,14 +15,14 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, RowKind
 from tests.support.etcd import captures
 from tests.support.files import FIXTURES
 from tests.support.real_faults import real_fault
-from tests.support.reducer_driver import captured, three_live
-from tests.support.timelines import followed, recorded, rows_of
+from tests.support.reducer_driver import load_capture, three_node_driver
+from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
 
 ERRORS = ("ReadTimeoutError", "io.ErrUnexpectedEOF", "disk full", "full disk", "-x node:b /var/ since:never")
 
 
 def odd_messages() -> list[Observation]:
-    driver = three_live()
+    driver = three_node_driver()
     for error in ERRORS:
         driver.frame("node1", "error", {"error": error})
     driver.frame("node2", "weather", {"sky": "PartlyCloudy"})
@@ -32,8 +32,8 @@ def odd_messages() -> list[Observation]:
 
 RECORDINGS = {
     "odd messages": odd_messages,
-    "snapshot": partial(captured, FIXTURES / "captures/snapshot.jsonl"),
-    "peers": partial(captured, FIXTURES / "captures/peer_added_removed.jsonl"),
+    "snapshot": partial(load_capture, FIXTURES / "captures/snapshot.jsonl"),
+    "peers": partial(load_capture, FIXTURES / "captures/peer_added_removed.jsonl"),
     "outage": partial(real_fault, "leader_killed_then_two_frozen.json.xz"),
     "etcd outage": partial(captures.observations, "no_quorum"),
     "etcd members": partial(captures.observations, "learner_and_members"),
@@ -47,8 +47,8 @@ def test_row_is_found_by_each_word_and_by_its_sentence(
 ) -> None:
     observations = list(read())
     kinds = ALL_KINDS - {RowKind.PERIODIC}
-    with recorded(observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(observations, every=100)):
+    with recorded_timeline(observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(observations, every=100)):
             keys_by_text = defaultdict(set)
             for row in rows_of(timeline, Query(kinds)):
                 for text in (*row.text.split(), row.text, row.kind.label, end_label(row)):
@@ -74,8 +74,8 @@ def test_parts_of_words_and_phrases_select_only_their_rows(tmp_path: Path) -> No
         "elections disk": [],
     }
     observations = odd_messages()
-    with recorded(observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(observations)):
+    with recorded_timeline(observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(observations)):
             for text, errors in errors_by_text.items():
                 assert [row.rest for row in rows_of(timeline, Query(filter=parse_filter(text)))] == errors, text
 
@@ -96,23 +96,23 @@ def test_parts_of_words_and_phrases_select_only_their_rows(tmp_path: Path) -> No
     ],
 )
 def test_word_boundaries(tmp_path: Path, text: str, match: str, other: str) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for error in (match, other):
         driver.frame("node1", "error", {"error": error})
 
     query = Query(frozenset({RowKind.ERRORS}), parse_filter(text))
-    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(driver.observations)):
+    with recorded_timeline(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(driver.observations)):
             assert [row.rest for row in rows_of(timeline, query)] == [match]
 
 
 def test_escaped_cjk_in_raw_message(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node1", "error", {"error": "first", "detail": "磁盘已满"})
     driver.frame("node1", "error", {"error": "second", "detail": "连接超时"})
     assert driver.observations[-1].text.isascii()
 
     query = Query(frozenset({RowKind.ERRORS}), parse_filter("已满"))
-    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(driver.observations)):
+    with recorded_timeline(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(driver.observations)):
             assert [row.rest for row in rows_of(timeline, query)] == ["first"]

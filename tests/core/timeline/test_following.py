@@ -18,9 +18,9 @@ from helios_desktop.core.timeline.filter_syntax import parse_filter
 from helios_desktop.core.timeline.row import ALL_KINDS, Position, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from tests.support.incidents import incident_of
-from tests.support.journals import START_NS, events_from, frame, in_memory, scenario, write_journal
-from tests.support.reducer_driver import NS, START_S, three_live
-from tests.support.timelines import followed, journal_of, rows_of
+from tests.support.journals import START_NS, events_from, frame, make_live_update, scenario, write_journal
+from tests.support.reducer_driver import NS, START_S, three_node_driver
+from tests.support.timelines import build_live_timeline, journal_of, rows_of
 
 EVERYTHING = Query(ALL_KINDS)
 FILTERS: dict[str, Callable[[Row], bool]] = {
@@ -37,16 +37,20 @@ def errors(*texts: str) -> list[Event]:
 
 @pytest.mark.slow
 def test_pages_and_counts_match_filter_in_any_storage(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for node in ("node1", "node2") * 3:
         driver.wait(4)
         driver.beat(commit=driver.now_ns // NS)
         driver.frame(node, "error", {"error": "full"}, mark="needle")
         driver.frame(node, "uptime", {"current_uptime": "1h"}, mark="needle")
-    from_memory = followed(driver.observations, every=9)
+    from_memory = build_live_timeline(driver.observations, every=9)
     every = rows_of(from_memory, EVERYTHING)
     with journal_of(driver.observations, tmp_path / "a") as reader:
-        timelines = from_memory, read_timeline(reader), followed(driver.observations, reader, every=17, capacity=5)
+        timelines = (
+            from_memory,
+            read_timeline(reader),
+            build_live_timeline(driver.observations, reader, every=17, capacity=5),
+        )
         for timeline, text, range_s in product(timelines, FILTERS, ((0, 99), (8, 20))):
             since_ns, until_ns = ((START_S + at_s) * NS for at_s in range_s)
             query = Query(ALL_KINDS, msgspec.structs.replace(parse_filter(text), since_ns=since_ns, until_ns=until_ns))
@@ -82,10 +86,10 @@ def test_updates_replace_events_and_a_new_log_replaces_all() -> None:
     timeline = Timeline()
     query = Query(filter=EventFilter(text="disk"))
     for update, expected in (
-        (in_memory([]), []),
-        (in_memory(errors("disk a", "disk b", "disk c")), ["disk a", "disk b", "disk c"]),
-        (replace(in_memory(errors("disk d", "queue")), is_new_log=False), ["disk d", "disk c"]),
-        (in_memory(errors("disk e")), ["disk e"]),
+        (make_live_update([]), []),
+        (make_live_update(errors("disk a", "disk b", "disk c")), ["disk a", "disk b", "disk c"]),
+        (replace(make_live_update(errors("disk d", "queue")), is_new_log=False), ["disk d", "disk c"]),
+        (make_live_update(errors("disk e")), ["disk e"]),
     ):
         timeline.update(update)
         assert [row.rest for row in rows_of(timeline, query)] == expected
@@ -96,7 +100,7 @@ def test_events_that_do_not_fit_in_memory_are_not_counted() -> None:
     huge = frame(1, "x" * (MAX_BYTES // 2))
     sleep = Event("monitor_suspended", huge.received_ns, "", "", "", MonitorSuspended(START_NS, huge.received_ns), huge)
     timeline = Timeline()
-    timeline.update(in_memory([small, msgspec.structs.replace(large, observation=huge), sleep]))
+    timeline.update(make_live_update([small, msgspec.structs.replace(large, observation=huge), sleep]))
     assert timeline.counts(EventFilter()) == {RowKind.ERRORS: 1, RowKind.OTHER: 1}
     assert [row.type for row in rows_of(timeline)] == ["start", "error"]
 
@@ -104,7 +108,7 @@ def test_events_that_do_not_fit_in_memory_are_not_counted() -> None:
 def test_faults_filtered_by_node_severity_and_overlap() -> None:
     stop = incident_of("stopped", ["a", "b"], 60 * NS, 180 * NS)
     timeline = Timeline()
-    timeline.update(in_memory([Event("incident", 180 * NS, "", "", "a", stop, tick(180 * NS))]))
+    timeline.update(make_live_update([Event("incident", 180 * NS, "", "", "a", stop, tick(180 * NS))]))
     for text, expected in {
         "node:a": "a",
         "-node:a": "b",

@@ -19,8 +19,8 @@ from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.timeline.periods import outage, period
-from tests.support.reducer_driver import ReducerDriver, three_live
-from tests.support.timelines import followed, recorded, rows_of
+from tests.support.reducer_driver import ReducerDriver, three_node_driver
+from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
 
 LANDMARKS = {RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP}
 KINDS = st.sampled_from(RowKind) | st.sampled_from([RowKind.ERRORS, RowKind.SNAPSHOTS, RowKind.ELECTIONS])
@@ -52,13 +52,13 @@ def test_each_row_is_in_one_group_and_only_repeats_share_one(row_specs: list[tup
 
 
 def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for change in ("2 Candidate 2", "2 Leader 2", "1 Follower 2", "3 Candidate 3", "3 Leader 3", "1 Candidate 4"):
         node, role, term = change.split()
         driver.wait(1)
         driver.frame(f"node{node}", "state_change", {"old_state": "", "new_state": role, "term": int(term)})
-    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(driver.observations)):
+    with recorded_timeline(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(driver.observations)):
             groups = group_repeats(rows_of(timeline, Query(frozenset({RowKind.ELECTIONS}))), UTC)
             assert [group.row.text for group in groups] == [
                 "node1 became candidate, term 4",
@@ -78,13 +78,13 @@ def test_changes_of_role_join_their_election_which_counts_once(tmp_path: Path) -
     ],
 )
 def test_minus_excludes_a_word(tmp_path: Path, text: str, left: list[str]) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     event_filter = parse_filter(text)
     for error in ("disk full", "disk slow", "full queue"):
         driver.frame("node1", "error", {"error": error})
     assert parse_filter(filter_text(event_filter)) == event_filter
-    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(driver.observations)):
+    with recorded_timeline(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(driver.observations)):
             assert timeline.counts(event_filter)[RowKind.ERRORS] == len(left)
             assert [row.rest for row in rows_of(timeline, Query(frozenset({RowKind.ERRORS}), event_filter))] == left
 
@@ -106,14 +106,14 @@ def test_neighbours_grouped_except_periods_and_elections() -> None:
 
 
 def test_unrecognized_messages_grouped_by_node_and_type(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for number in range(3):
         driver.now_ns += 2 * REPEAT_NS
         for node, message_type in (("node1", "keepalive"), ("node2", "keepalive"), ("node1", "snapshot")):
             driver.frame(node, message_type, {"number": number})
         driver.text("node1", "{" * (number + 1))
-    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(driver.observations)):
+    with recorded_timeline(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(driver.observations)):
             groups = group_repeats([row for row in rows_of(timeline) if row.is_unread], UTC, has_older=True)
             assert sorted(group.row.subject for group in groups) == [
                 "node1 sent an unreadable message 3 times:",
@@ -157,7 +157,7 @@ def test_mixed_flood_is_bundled_per_server_type_and_error(text: str, count: int)
             driver.frame(server, message_type, {"number": number}, side=side)
         for error in ("disk full", "disk slow"):
             driver.frame("a", "error", {"error": error}, side=side)
-    timeline = followed(driver.observations, every=1_000)
+    timeline = build_live_timeline(driver.observations, every=1_000)
     groups = [group for group in group_repeats(timeline.newest(query, 20), UTC) if group.row.type != "start"]
     assert [len(unbundled(group.rows)) for group in groups] == [count] * 6
     assert all(f" {count} times" in plain_numbers(group.row.text) for group in groups)
@@ -171,7 +171,7 @@ def test_outages_and_new_leaders_are_the_last_rows_to_be_dropped() -> None:
 
 
 def test_resubscribe_does_not_duplicate_election_row() -> None:
-    driver = three_live()
+    driver = three_node_driver()
 
     def subscribe(topics: frozenset[Topic]) -> None:
         for node in driver.state.observers:
@@ -186,16 +186,16 @@ def test_resubscribe_does_not_duplicate_election_row() -> None:
         driver.beat("node2", 2)
         driver.wait(5)
     assert driver.state.health.leader == "node2"
-    assert [row.nodes for row in rows_of(followed(driver.observations)) if row.is_election] == [("node2",)]
+    assert [row.nodes for row in rows_of(build_live_timeline(driver.observations)) if row.is_election] == [("node2",)]
 
 
 @pytest.mark.parametrize("last_change", ["node1 Follower Candidate 3", "node3 Candidate Leader 3"])
 def test_step_down_leaves_own_election(last_change: str) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for change in ("node2 Candidate Leader 2", "node2 Leader Follower 2", last_change):
         node, old_state, new_state, term = change.split()
         driver.wait(1)
         driver.frame(node, "state_change", {"old_state": old_state, "new_state": new_state, "term": int(term)})
 
-    rows = rows_of(followed(driver.observations), Query(filter=parse_filter("type:state_change elections")))
+    rows = rows_of(build_live_timeline(driver.observations), Query(filter=parse_filter("type:state_change elections")))
     assert [len(group.rows) for group in group_repeats(rows, UTC)] == [2, 1]

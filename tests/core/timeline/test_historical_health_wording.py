@@ -15,7 +15,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.historical_health import HistoricalHealth, health_caveats, historical_health
 from helios_desktop.core.timeline.row import Row, RowKind
 from tests.core.timeline.periods import fault, outage, period
-from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, three_live
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, three_node_driver
 
 NOW = START_S + 60
 AROUND = NOW - 5, NOW + 5
@@ -26,7 +26,7 @@ UNSEEN = "It is unknown whether writes worked."
 
 
 def cluster(writes: int = 1, silent: tuple[str, ...] = ()) -> ReducerDriver:
-    driver = three_live()
+    driver = three_node_driver()
     for beat in range(12):
         driver.wait(5)
         driver.beat(commit=100 + writes * beat, but=silent if beat > 2 else ())

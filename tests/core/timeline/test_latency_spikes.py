@@ -13,22 +13,22 @@ from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.timeline.row import Row
 from helios_desktop.core.timeline.timeline import Timeline
-from tests.support.reducer_driver import NS, ReducerDriver, latency, peer, three_live
-from tests.support.spec_messages import GATEWAY, Guide, reconnect
-from tests.support.timelines import followed, journal_of, recorded, rows_of
+from tests.support.reducer_driver import NS, ReducerDriver, latency, peer, three_node_driver
+from tests.support.spec_messages import GATEWAY, SpecDriver, reconnect
+from tests.support.timelines import build_live_timeline, journal_of, recorded_timeline, rows_of
 
 CALM = [2.5] * 5
 
 
-def send(driver: Guide, average_ms: float, count: int = 100) -> None:
+def send(driver: SpecDriver, average_ms: float, count: int = 100) -> None:
     stats = {"count": count, "avg_value_ms": average_ms, "min_value_ms": 0.1, "max_value_ms": 2_000}
     driver.frame(GATEWAY, "latency", {"aggregated": {"append_entries": stats}})
     driver.run(5)
 
 
-def send_latencies(averages_ms: Iterable[float], calls: int = 0) -> Guide:
+def send_latencies(averages_ms: Iterable[float], calls: int = 0) -> SpecDriver:
     """Return a server that has sent these averages, with so many new `calls` each."""
-    driver = Guide()
+    driver = SpecDriver()
     for number, average_ms in enumerate(averages_ms):
         send(driver, average_ms, 100 + calls * number)
     return driver
@@ -40,8 +40,8 @@ def rises(timeline: Timeline) -> list[Row]:
 
 def test_spike_has_detailed_row_but_no_incident(tmp_path: Path) -> None:
     driver = send_latencies([*CALM, 60, 103, 40, 70, *CALM])
-    with recorded(driver.observations, tmp_path / "a.journal") as stored_timeline:
-        for timeline in (stored_timeline, followed(driver.observations)):
+    with recorded_timeline(driver.observations, tmp_path / "a.journal") as stored_timeline:
+        for timeline in (stored_timeline, build_live_timeline(driver.observations)):
             (row,) = rises(timeline)
             assert (
                 plain_numbers(f"{row.text} {row.duration}")
@@ -57,7 +57,7 @@ def test_spike_has_detailed_row_but_no_incident(tmp_path: Path) -> None:
     "averages_ms", [[*CALM, 49], [20, 20, 20, 20, 199], [900] * 6, [2.5, 900, 900], [-5, -5, -5, 60]], ids=str
 )
 def test_small_spike_or_unknown_baseline_has_no_row(averages_ms: list[float]) -> None:
-    assert rises(followed(send_latencies(averages_ms).observations)) == []
+    assert rises(build_live_timeline(send_latencies(averages_ms).observations)) == []
 
 
 def test_baseline_is_median_over_time() -> None:
@@ -65,17 +65,17 @@ def test_baseline_is_median_over_time() -> None:
     driver.run(50)
     for average_ms in (20, 21, 22, 900):
         send(driver, average_ms)
-    (row,) = rises(followed(driver.observations))
+    (row,) = rises(build_live_timeline(driver.observations))
     assert "usually 2.5 ms" in plain_numbers(row.text)
 
 
 def test_spike_survives_checkpoint_but_not_disconnect() -> None:
     driver = send_latencies([*CALM, 900, 800])
-    assert [row.is_lasting for row in rises(followed(driver.observations))] == [True]
+    assert [row.is_lasting for row in rises(build_live_timeline(driver.observations))] == [True]
     assert restore(store(driver.state)).observers[GATEWAY].latency_levels == driver.observer(GATEWAY).latency_levels
     driver.phase(GATEWAY, Phase.BACKOFF, Cause.REFUSED, 1)
     driver.wait(30)
-    (row,) = rises(followed(driver.observations))
+    (row,) = rises(build_live_timeline(driver.observations))
     assert row.is_lasting is False
     assert plain_numbers(row.duration) == "> 5 s"
     assert row.rest == "Its end was not recorded."
@@ -84,7 +84,7 @@ def test_spike_survives_checkpoint_but_not_disconnect() -> None:
 def test_cumulative_spike_shows_calculation(tmp_path: Path) -> None:
     means_ms = [*[2.125] * 7, 102.125, 2.125]
     driver = send_latencies((total / count for count, total in enumerate(accumulate(means_ms), 1)), calls=100)
-    (row,) = rises(followed(driver.observations))
+    (row,) = rises(build_live_timeline(driver.observations))
     assert "rose to 102 ms" in plain_numbers(row.text)
     assert driver.latency("append_entries", "avg").values.max() == 14.625
     with journal_of(driver.observations, tmp_path / "a.journal") as reader:
@@ -94,12 +94,12 @@ def test_cumulative_spike_shows_calculation(tmp_path: Path) -> None:
 
 
 def test_high_total_after_reconnect_is_not_new_spike() -> None:
-    driver = Guide()
+    driver = SpecDriver()
     for count, total_ms in enumerate(accumulate([*[2.125] * 7, 1_902.125, *[2.125] * 8]), 1):
         if count == 11:
             reconnect(driver)
         send(driver, total_ms / count, 100 * count)
-    assert len(rises(followed(driver.observations))) == 1
+    assert len(rises(build_live_timeline(driver.observations))) == 1
 
 
 def test_change_only_value_spikes_until_rpc_is_idle() -> None:
@@ -108,17 +108,17 @@ def test_change_only_value_spikes_until_rpc_is_idle() -> None:
     send(driver, 900)
     for _message in range(8):
         send(driver, 0, count=0)
-    assert [row.is_lasting for row in rises(followed(driver.observations))] == [False]
+    assert [row.is_lasting for row in rises(build_live_timeline(driver.observations))] == [False]
 
 
 def test_unfinished_spike_has_minimum_duration(tmp_path: Path) -> None:
-    with recorded(send_latencies([*CALM, 900, 900, 900]).observations, tmp_path / "a.journal") as timeline:
+    with recorded_timeline(send_latencies([*CALM, 900, 900, 900]).observations, tmp_path / "a.journal") as timeline:
         assert [plain_numbers(row.duration) for row in rises(timeline)] == ["> 10 s"]
 
 
 def with_medians(medians_ms: Iterable[float]) -> ReducerDriver:
     """Return a cluster whose leader has reported these medians for node2, while node3 stayed fast."""
-    driver = three_live()
+    driver = three_node_driver()
     for number, median_ms in enumerate(medians_ms, 1):
         driver.wait(5)
         driver.beat(commit=100 + number)
@@ -131,13 +131,13 @@ def with_medians(medians_ms: Iterable[float]) -> ReducerDriver:
 
 
 def test_spike_names_affected_follower() -> None:
-    (row,) = rises(followed(with_medians([*CALM, 80, 82, 81, *CALM]).observations))
+    (row,) = rises(build_live_timeline(with_medians([*CALM, 80, 82, 81, *CALM]).observations))
     assert plain_numbers(row.text) == "Median latency from node1 to node2 rose to 82 ms (usually 2.5 ms)."
     assert row.duration_ns == 15 * NS
 
 
 @pytest.mark.parametrize(("aftermath_ms", "row_count"), [(2.5, 0), (80, 1)])
 def test_spike_during_fault_has_row_only_if_much_longer(aftermath_ms: float, row_count: int) -> None:
-    timeline = followed(with_medians([*CALM, *[400] * 5, *[aftermath_ms] * 15, *CALM]).observations)
+    timeline = build_live_timeline(with_medians([*CALM, *[400] * 5, *[aftermath_ms] * 15, *CALM]).observations)
     assert len(timeline.incidents()) == 1
     assert len(rises(timeline)) == row_count

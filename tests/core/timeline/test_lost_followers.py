@@ -10,7 +10,7 @@ from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.replays.sequences.recording import RECORDINGS, read_recording
-from tests.support.reducer_driver import THREE, ReducerDriver, three_live
+from tests.support.reducer_driver import THREE, ReducerDriver, three_node_driver
 
 
 @pytest.mark.slow
@@ -28,7 +28,7 @@ def test_go_quorum_loss_names_both_followers() -> None:
 
 
 def test_impact_omits_current_state_while_status_is_off() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for _period in range(6):
         driver.wait(5)
         driver.beat(but=THREE[1:])

@@ -8,7 +8,7 @@ from helios_desktop.core.timeline.grouping import group_repeats
 from helios_desktop.core.timeline.row import Query, RowKind
 from helios_desktop.core.timeline.timeline import Timeline
 from tests.support.reducer_driver import ReducerDriver
-from tests.support.timelines import followed, recorded, rows_of
+from tests.support.timelines import build_live_timeline, recorded_timeline, rows_of
 
 
 def report(driver: ReducerDriver, role: str, terms: Iterable[int]) -> None:
@@ -34,15 +34,15 @@ def test_follower_that_names_no_leader_has_a_row_per_election(tmp_path: Path) ->
         "The term rose from 1 to 17 over 10 s. No leader is known for term 17.",
         "The term rose from 17 to 18. No leader is known for term 18.",
     ]
-    assert lines(followed(driver.observations)) == expected
-    with recorded(driver.observations, tmp_path / "a") as timeline:
+    assert lines(build_live_timeline(driver.observations)) == expected
+    with recorded_timeline(driver.observations, tmp_path / "a") as timeline:
         assert lines(timeline) == expected
 
 
 def test_candidate_that_keeps_raising_its_term_has_one_row() -> None:
     driver = follower(1)
     report(driver, "Candidate", range(2, 13))
-    assert lines(followed(driver.observations)) == [
+    assert lines(build_live_timeline(driver.observations)) == [
         "The term rose from 1 to 12 over 50 s. No leader is known for term 12."
     ]
 
@@ -51,7 +51,7 @@ def test_winner_replaces_the_row_of_its_own_election_only() -> None:
     driver = follower(1, 2)
     report(driver, "Leader", [3])
     report(driver, "Follower", [4])
-    rows = rows_of(followed(driver.observations), Query(frozenset({RowKind.ELECTIONS})))
+    rows = rows_of(build_live_timeline(driver.observations), Query(frozenset({RowKind.ELECTIONS})))
     assert [row.text for row in rows] == [
         "node2 became leader, term 3",
         "The term rose from 3 to 4. No leader is known for term 4.",
@@ -62,4 +62,4 @@ def test_reported_candidacy_stays_the_line_of_its_election() -> None:
     driver = follower(1)
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
     report(driver, "Candidate", [2, 3])
-    assert lines(followed(driver.observations)) == ["node2 became candidate, term 2"]
+    assert lines(build_live_timeline(driver.observations)) == ["node2 became candidate, term 2"]

@@ -27,8 +27,8 @@ from tests.core.cluster.incidents.demo import Demo
 from tests.core.journal.life import record
 from tests.replays.sequences.recording import RECORDINGS, read_recording
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.reducer_driver import THREE, ReducerDriver, three_live
-from tests.support.timelines import followed, journal_of, recorded, rows_of
+from tests.support.reducer_driver import THREE, ReducerDriver, three_node_driver
+from tests.support.timelines import build_live_timeline, journal_of, recorded_timeline, rows_of
 
 
 def row_texts(timeline: Timeline, *kinds: RowKind) -> list[str]:
@@ -47,7 +47,7 @@ def run_healthy(
 
 @pytest.mark.slow
 def test_outage_after_a_partition_has_its_own_row_and_says_why(tmp_path: Path) -> None:
-    with recorded(read_recording(RECORDINGS / "etcd-5.json.xz").observations, tmp_path / "a") as timeline:
+    with recorded_timeline(read_recording(RECORDINGS / "etcd-5.json.xz").observations, tmp_path / "a") as timeline:
         assert row_texts(timeline) == [
             "Recording started. n1 was leader, term 2.",
             "n2 was down. 31 s",
@@ -79,8 +79,8 @@ def test_outage_soon_after_a_healed_partition_has_its_own_row(tmp_path: Path) ->
         for fault in faults:
             demo.cluster.inject(fault)
         demo.run(seconds)
-    with recorded(demo.observations, tmp_path / "a") as from_file:
-        for timeline in (from_file, followed(demo.observations, every=10)):
+    with recorded_timeline(demo.observations, tmp_path / "a") as from_file:
+        for timeline in (from_file, build_live_timeline(demo.observations, every=10)):
             partition, *stops = rows_of(timeline, Query(frozenset({RowKind.FAULTS})))
             (outage,) = rows_of(timeline, Query(frozenset({RowKind.OUTAGES})))
             assert partition.text.startswith(f"{second} was partitioned.")
@@ -94,14 +94,14 @@ def test_outage_soon_after_a_healed_partition_has_its_own_row(tmp_path: Path) ->
 @pytest.mark.parametrize("name", ["etcd-7", "etcd-20012", "go-kill-then-freeze-then-two-killed", "go-random-11"])
 def test_each_fault_and_outage_of_a_real_run_has_a_row(name: str, tmp_path: Path) -> None:
     observations = read_recording(RECORDINGS / f"{name}.json.xz").observations
-    with recorded(observations, tmp_path / "a") as timeline:
+    with recorded_timeline(observations, tmp_path / "a") as timeline:
         rows = rows_of(timeline)
         incidents = timeline.incidents()
         from_file = rows_of(timeline, Query(ALL_KINDS))
     assert sum(row.fault is not None for row in rows) == sum(len(incident.faults) for incident in incidents) > 1
     assert sum(row.outage is not None for row in rows) == sum(len(incident.outages) for incident in incidents)
     assert all(row.outage and row.outage.shortest_ns for row in rows if row.kind is RowKind.OUTAGES)
-    from_memory = rows_of(followed(observations, every=10), Query(ALL_KINDS))
+    from_memory = rows_of(build_live_timeline(observations, every=10), Query(ALL_KINDS))
     assert [(row.key, row.kind) for row in from_memory] == [(row.key, row.kind) for row in from_file]
     # The journal's index must not hide a word that only the sentence has.
     driver = ReducerDriver()
@@ -121,8 +121,8 @@ def test_fault_ongoing_while_live_and_open_ended_after_kill(tmp_path: Path) -> N
         observation for observation in observations if observation.received_ns < observations[0].received_ns + 100 * NS
     ]
     faults = Query(frozenset({RowKind.FAULTS, RowKind.OUTAGES}))
-    live = followed(first_observations, every=10).newest(faults, 2)
-    with recorded(first_observations, tmp_path / "a") as timeline:
+    live = build_live_timeline(first_observations, every=10).newest(faults, 2)
+    with recorded_timeline(first_observations, tmp_path / "a") as timeline:
         killed_run_rows = timeline.newest(faults, 2)
     assert [(row.subject, row.is_lasting) for row in live] == [
         ("Writes are stopped:", True),
@@ -137,17 +137,17 @@ def test_row_names_the_leader_also_in_the_middle_of_its_sentence() -> None:
     cluster = FakeEtcdCluster(1)
     cluster.change("a", syncs=0, commits=False, pending=3)
     cluster.run(8)
-    (row,) = rows_of(followed(cluster.observations), Query(frozenset({RowKind.FAULTS})))
+    (row,) = rows_of(build_live_timeline(cluster.observations), Query(frozenset({RowKind.FAULTS})))
     assert row.subject.startswith("The disk of a, the leader, ")
 
 
 def test_different_errors_stay_and_repeats_join_their_first_row() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for place, text in enumerate(("no space left", "", "", "timeout", "try again", "", "timeout")):
         driver.wait(1)
         data = {"error": text} if text else {"index": 100 + place}
         driver.frame(THREE[0 if text else place % 3], "error" if text else "snapshot", data)
-    rows = followed(driver.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
+    rows = build_live_timeline(driver.observations).newest(Query(frozenset({RowKind.ERRORS, RowKind.SNAPSHOTS})), 10)
     assert [(row.text, len(repeats)) for row, repeats in group_repeats(rows, UTC)] == [
         ("node1 reported an error: try again", 1),
         ("node1 reported an error 2 times: timeout (until 08:00:07)", 2),
@@ -168,10 +168,10 @@ def test_days_have_headings_and_are_never_grouped() -> None:
 
 @pytest.mark.parametrize("is_pushed", [True, False])
 def test_election_is_one_row(*, is_pushed: bool) -> None:
-    driver = run_healthy(three_live(), 10)
+    driver = run_healthy(three_node_driver(), 10)
     if is_pushed:
         driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
-    timeline = followed(run_healthy(driver, 10, "node2", 2).observations)
+    timeline = build_live_timeline(run_healthy(driver, 10, "node2", 2).observations)
     assert row_texts(timeline, RowKind.ELECTIONS) == ["node2 became leader, term 2"]
     assert row_texts(timeline, RowKind.OUTAGES, RowKind.FAULTS) == []
 
@@ -179,22 +179,22 @@ def test_election_is_one_row(*, is_pushed: bool) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("away_s", [3, 40])
 def test_restart_of_a_gateway_is_one_row(away_s: int, tmp_path: Path) -> None:
-    driver = run_healthy(three_live(), 10)
+    driver = run_healthy(three_node_driver(), 10)
     driver.beat(commit=driver.now_ns // NS)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
     driver.wait(away_s)
-    away = followed(driver.observations).newest(Query(), 1)
+    away = build_live_timeline(driver.observations).newest(Query(), 1)
     driver.live(*THREE)
     run_healthy(driver, 10)
     row = f"Helios Desktop lost its connection to node1, node2 and node3 (server closed) {away_s} s"
-    with recorded(driver.observations, tmp_path / "a") as timeline:
-        assert row_texts(timeline)[1:] == row_texts(followed(driver.observations))[1:] == [row]
+    with recorded_timeline(driver.observations, tmp_path / "a") as timeline:
+        assert row_texts(timeline)[1:] == row_texts(build_live_timeline(driver.observations))[1:] == [row]
     assert [(row.is_lasting, row.duration_ns) for row in away] == [(True, away_s * NS)]
 
 
 def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
-    first = run_healthy(three_live(), 10)
+    first = run_healthy(three_node_driver(), 10)
     second = ReducerDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
@@ -212,7 +212,7 @@ def test_time_between_runs_and_notes_are_rows(tmp_path: Path) -> None:
 
 
 def test_gap_between_runs_has_row_before_run_is_written(tmp_path: Path) -> None:
-    first = run_healthy(three_live(), 10)
+    first = run_healthy(three_node_driver(), 10)
     second = ReducerDriver()
     second.now_ns = first.now_ns + 60 * NS
     second.live(*THREE)
@@ -233,7 +233,7 @@ def test_gap_between_runs_has_row_before_run_is_written(tmp_path: Path) -> None:
 
 
 def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for number in range(3):
         run_healthy(driver, 30).frame("node1", "error", {"error": f"number {number}"})
     with journal_of(driver.observations, tmp_path / "a") as reader:
@@ -249,7 +249,7 @@ def test_what_retention_deletes_is_no_longer_counted(tmp_path: Path) -> None:
 
 
 def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
-    driver = run_healthy(three_live(), 30)
+    driver = run_healthy(three_node_driver(), 30)
     driver.frame("node1", "error", {"error": "full"})
     event_filter = EventFilter(text="node1")
     with journal_of(driver.observations, tmp_path / "a") as reader:
@@ -273,7 +273,7 @@ def test_cancelled_calls_can_be_repeated(tmp_path: Path) -> None:
 
 
 def test_note_about_a_range_is_no_period_of_the_cluster(tmp_path: Path) -> None:
-    driver = run_healthy(three_live(), 10)
+    driver = run_healthy(three_node_driver(), 10)
     path = tmp_path / "a.journal"
     record(path, driver.observations)
     add_note(path, note := Note(1, driver.now_ns - 5 * NS, driver.now_ns, None, "deployment", driver.now_ns))

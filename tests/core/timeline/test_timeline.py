@@ -19,18 +19,22 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row, RowKind
 from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_protocol.timestamps import NS
-from tests.core.timeline.streams import STREAMS, message, played
+from tests.core.timeline.streams import STREAMS, message, play_stream
 from tests.support.examples import examples
 from tests.support.reports import real_recording
-from tests.support.spec_messages import GATEWAY, Guide
-from tests.support.timelines import followed, journal_of, rows_of
+from tests.support.spec_messages import GATEWAY, SpecDriver
+from tests.support.timelines import build_live_timeline, journal_of, rows_of
 
 
 @contextmanager
 def timelines(observations: Sequence[Observation]) -> Iterator[tuple[Timeline, ...]]:
     with TemporaryDirectory() as folder, journal_of(observations, Path(folder, "a.journal")) as reader:
         # A log of five events has lost most of them by the next update.
-        yield followed(observations), read_timeline(reader), followed(observations, reader, every=17, capacity=5)
+        yield (
+            build_live_timeline(observations),
+            read_timeline(reader),
+            build_live_timeline(observations, reader, every=17, capacity=5),
+        )
 
 
 def paged(timeline: Timeline, query: Query) -> list[Row]:
@@ -44,7 +48,7 @@ def paged(timeline: Timeline, query: Query) -> list[Row]:
 @examples(25)
 @given(STREAMS)
 def test_each_message_is_one_row_in_order_and_is_found(stream: list[tuple[str, float]]) -> None:
-    observations, markers = played(stream)
+    observations, markers = play_stream(stream)
     with timelines(observations) as all_three:
         for timeline in all_three:
             sent_events = [event for _row, event in timeline.with_events(Query()) if event and not event.is_derived]
@@ -61,7 +65,7 @@ def test_each_message_is_one_row_in_order_and_is_found(stream: list[tuple[str, f
     [("Follower", {"state": "Follower", "term": 100}), ("added", {"peers": ["node2", "node3", "node4"]})],
 )
 def test_push_after_inferred_change_is_searchable(name: str, status: dict[str, Any]) -> None:
-    driver = Guide()
+    driver = SpecDriver()
     driver.data |= status
     driver.run(5)
     driver.frame(GATEWAY, *message(name, 0), mark="mark0x")
@@ -78,7 +82,7 @@ def test_push_after_inferred_change_is_searchable(name: str, status: dict[str, A
     STREAMS, st.sampled_from(("", "node1", "became", "took 48003", "was added", "reported fail")), st.integers(0, 40)
 )
 def test_counts_and_pages_agree_with_the_rows(stream: list[tuple[str, float]], text: str, since_s: int) -> None:
-    observations, _markers = played(stream)
+    observations, _markers = play_stream(stream)
     event_filter = EventFilter(text=text, since_ns=observations[0].received_ns + since_s * NS)
     with timelines(observations) as all_three:
         row_lists = [rows_of(timeline, Query(ALL_KINDS, event_filter)) for timeline in all_three]

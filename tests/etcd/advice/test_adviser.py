@@ -21,7 +21,7 @@ from helios_desktop.etcd.rules.storage import space
 from helios_protocol.timestamps import NS
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.incidents import steps_for
-from tests.support.reducer_driver import three_live
+from tests.support.reducer_driver import three_node_driver
 
 
 @pytest.mark.slow
@@ -72,7 +72,7 @@ def test_step_that_changes_etcd_links_to_its_instructions() -> None:
 
 
 def test_helios_gets_no_etcd_advice() -> None:
-    state = three_live().state
+    state = three_node_driver().state
     advice_steps = [step for cause in RULES for step in steps_for(cause, ["node2"], state)]
     assert [step for step in advice_steps if step.link or "etcd" in step.command] == []
 

@@ -17,7 +17,7 @@ from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.etcd.live.connector import Connector, is_forwarded
 from helios_desktop.etcd.live.responses import Member
 from tests.support.programs import import_uvloop
-from tests.support.proxy import proxied
+from tests.support.proxy import running_proxy
 from tests.support.systems import posix_files
 from tests.support.trust import server_tls, trusting
 
@@ -55,7 +55,7 @@ async def test_proxied_stream_carries_secrets_only_with_tls(
     is_encrypted: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     server, port = await serving(is_encrypted=is_encrypted)
-    async with server, proxied(port, "ada:secret") as (proxy, where):
+    async with server, running_proxy(port, "ada:secret") as (proxy, where):
         monkeypatch.setenv("https_proxy", f"http://ada:secret@{where}")
         connector = route_to(f"etcd{'s' * is_encrypted}://etcd.internal", trusting(AUTHORITY))
         client = Receiver()
@@ -68,7 +68,7 @@ async def test_proxied_stream_carries_secrets_only_with_tls(
 
 
 async def test_failure_of_the_proxy_says_nothing_about_the_member(monkeypatch: pytest.MonkeyPatch) -> None:
-    async with proxied(1, "ada:secret") as (_proxy, where):
+    async with running_proxy(1, "ada:secret") as (_proxy, where):
         monkeypatch.setenv("HTTPS_PROXY", f"http://ada:wrong@{where}")
         message = str((await failure_of(route_to("etcds://one"))).message())
         assert "(407 Proxy Authentication Required; set by HTTPS_PROXY). The proxy wants its own login" in message
@@ -116,7 +116,7 @@ def test_route_works_on_the_event_loop_of_the_gateway(host: str, monkeypatch: py
     async def connect() -> None:
         server, port = await serving(is_encrypted=True)
         connector = route_to(f"etcds://{host}:{port}", replace(trusting(AUTHORITY), server_name="etcd.internal"))
-        async with server, proxied(port) as (_proxy, where):
+        async with server, running_proxy(port) as (_proxy, where):
             monkeypatch.setenv("HTTPS_PROXY", where)
             client = Receiver()
             await connector.open_api(client)

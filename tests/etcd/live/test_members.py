@@ -7,7 +7,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_system.tasks import in_background
-from tests.support.etcd.fake_member import FakeMember, status_of, watching
+from tests.support.etcd.fake_member import FakeMember, serve_and_monitor, status_of
 from tests.support.monitors import live_monitor
 from tests.support.waiting import until
 
@@ -20,7 +20,7 @@ async def test_url_that_leads_to_the_member_is_chosen() -> None:
     first = FakeMember()
     async with FakeMember(number=2).serving() as second, FakeMember(number=7).serving() as stranger:
         first.members = {2: [CLOSED, stranger.url, second.url]}
-        async with watching(first) as probe:
+        async with serve_and_monitor(first) as probe:
             await probe.until(lambda: probe.found)
     assert probe.found["n2"].port == second.port
 
@@ -28,7 +28,7 @@ async def test_url_that_leads_to_the_member_is_chosen() -> None:
 async def test_shared_url_is_not_used_for_down_member() -> None:
     first = FakeMember()
     first.members = {2: [CLOSED, "http://127.0.0.1:2"], 3: [CLOSED, "http://127.0.0.1:3"]}
-    async with watching(first) as probe:
+    async with serve_and_monitor(first) as probe:
         await probe.until(lambda: probe.found)
     assert {name: address.port for name, address in probe.found.items()} == {"n1": first.port, "n2": 2, "n3": 3}
 
@@ -38,7 +38,7 @@ async def test_tunnel_disables_member_discovery() -> None:
     first = FakeMember()
     first.urls = [CLOSED]
     first.members = {2: ["http://127.0.0.1:2"]}
-    async with watching(first) as probe:
+    async with serve_and_monitor(first) as probe:
         await probe.more_statuses(10)
     assert probe.found == {}
 
@@ -49,7 +49,7 @@ async def test_local_server_at_tunnelled_address_gets_no_password() -> None:
     async with FakeMember(number=7).serving() as stranger:
         first.urls = [stranger.url]
         stranger.has_users = True
-        async with watching(first, Credentials("root", "secret")) as probe:
+        async with serve_and_monitor(first, Credentials("root", "secret")) as probe:
             await probe.until(lambda: stranger.calls)
             await probe.more_statuses(10)
     assert stranger.count(Call.LOGIN) == 0
@@ -61,7 +61,7 @@ async def test_wrong_url_of_first_member_does_not_stop_discovery() -> None:
     async with FakeMember(number=2).serving() as second:
         first.urls = [CLOSED]
         first.members = {2: [second.url]}
-        async with watching(first) as probe:
+        async with serve_and_monitor(first) as probe:
             await probe.until(lambda: probe.found)
     assert probe.found["n2"].port == second.port
 

@@ -6,15 +6,15 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.members import MemberFinder
 from helios_desktop.etcd.live.responses import Member, MemberList
-from tests.support.etcd.hostile_member import Asked, honest, serving
+from tests.support.etcd.hostile_member import RawRequest, healthy_response, serving
 
 
 async def test_no_address_is_tried_beyond_the_limit() -> None:
     attempts: list[int] = []
 
-    def respond(request: Asked) -> list[bytes]:
+    def respond(request: RawRequest) -> list[bytes]:
         attempts.append(request.member_id)
-        return honest(request)
+        return healthy_response(request)
 
     async with serving(respond, members=2) as ports:
         member = Member("1", "a", tuple(f"http://127.0.0.1:{port}" for port in ports))

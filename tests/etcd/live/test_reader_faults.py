@@ -6,11 +6,11 @@ from helios_desktop.core.model.event import LeaderChange
 from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.member_report import Role
 from helios_protocol.messages import PeerChange
-from tests.support.etcd.captures import played, state_at
+from tests.support.etcd.captures import replay_etcd_capture, state_at
 
 
 def bodies_of(name: str) -> list[object]:
-    return [event.body for _t, _state, events in played(name) for event in events]
+    return [event.body for _t, _state, events in replay_etcd_capture(name) for event in events]
 
 
 def test_members_have_their_names_and_one_is_leader() -> None:

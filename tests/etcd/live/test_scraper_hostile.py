@@ -16,13 +16,13 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.etcd.live.connector import Connector
 from helios_desktop.etcd.live.metrics import QUOTA
 from helios_desktop.etcd.live.scraper import MAX_METRICS_BYTES, Scraper
-from tests.support.etcd.hostile_member import ON_METRICS, Respond, honest, http, metrics_of, serving
+from tests.support.etcd.hostile_member import ON_METRICS, Respond, healthy_response, http, metrics_of, serving
 
 
 @asynccontextmanager
 async def scraper_of(respond: Respond) -> AsyncIterator[Scraper]:
     """Yield a scraper that has found the metrics of a member, which responds like this from now on."""
-    async with serving(lambda request: respond(request) if request.number else honest(request)) as (port,):
+    async with serving(lambda request: respond(request) if request.number else healthy_response(request)) as (port,):
         scraper = Scraper(Connector(Endpoint(parse_address(f"etcd://127.0.0.1:{port}"), Credentials())))
         try:
             await scraper.read("1")

@@ -24,7 +24,7 @@ from helios_desktop.etcd.live.rpc.channel import MAX_RESPONSE_BYTES
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from helios_desktop.etcd.live.scraper import Scraper
 from helios_protocol.timestamps import NS
-from tests.support.etcd.fake_member import FakeMember, Reply, session_with, status_of, watching
+from tests.support.etcd.fake_member import FakeMember, Reply, running_etcd_session, serve_and_monitor, status_of
 
 pytestmark = pytest.mark.usefixtures("short_periods")
 ROOT = Credentials("root", "secret")
@@ -36,7 +36,7 @@ async def time_out(*_arguments: Any) -> Any:
 
 async def test_only_status_and_member_list_are_called() -> None:
     member = FakeMember(status_of(2), GRPCError(Status.INTERNAL, "broken"), status_of(1), status_of(0))
-    async with watching(member, ROOT) as probe:
+    async with serve_and_monitor(member, ROOT) as probe:
         await probe.until(lambda: probe.leaders[-1:] == ["0"] and probe.has_metrics)
     assert {call for call, _request in member.calls} == {Call.STATUS, Call.MEMBER_LIST}
     assert probe.phases[1:3] == [(Phase.LIVE, Cause.NONE), (Phase.BACKOFF, Cause.SERVER_ERROR)]
@@ -46,7 +46,7 @@ async def test_only_status_and_member_list_are_called() -> None:
 async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
     member = FakeMember()
     member.members = {2: [], 3: []}
-    async with watching(member) as probe:
+    async with serve_and_monitor(member) as probe:
         await probe.more_statuses(1)
         member.members, member.statuses = {2: []}, [status_of(1, index=6)]
         await probe.more_statuses()
@@ -64,7 +64,7 @@ async def test_follower_member_list_rarely_polled_during_writes(
     for writes, status in enumerate(statuses):
         status["header"]["revision"] = str(writes)
     member = FakeMember(statuses[0])
-    async with watching(member) as probe:
+    async with serve_and_monitor(member) as probe:
         await probe.more_statuses(5)
         before = member.count(Call.MEMBER_LIST)
         member.statuses = [*statuses[1:]]
@@ -74,7 +74,7 @@ async def test_follower_member_list_rarely_polled_during_writes(
 
 @pytest.mark.slow
 async def test_slowdown_reduces_polling_and_updates_state() -> None:
-    async with FakeMember().serving() as member, session_with(member.endpoint(), slowdown=2) as probe:
+    async with FakeMember().serving() as member, running_etcd_session(member.endpoint(), slowdown=2) as probe:
         await probe.more_statuses(12)
     times_ns = [observation.received_ns for observation in probe.observations if observation.source == STATUS]
     assert times_ns[-1] - times_ns[0] > 18 * NS // 50  # see `short_periods`
@@ -87,7 +87,7 @@ async def test_slowdown_reduces_polling_and_updates_state() -> None:
 async def test_data_hash_is_read_on_demand_with_same_login() -> None:
     member = FakeMember()
     member.has_users = True
-    async with watching(member, ROOT) as probe:
+    async with serve_and_monitor(member, ROOT) as probe:
         await probe.more_statuses()
         assert member.count(Call.DATA_HASH) == 0
         await probe.session.read_data_hash(7, 1)
@@ -100,7 +100,7 @@ async def test_data_hash_is_read_on_demand_with_same_login() -> None:
 async def test_login_happens_once_and_only_if_the_member_requires_it() -> None:
     member = FakeMember()
     member.has_users = True
-    async with watching(member, ROOT) as probe:
+    async with serve_and_monitor(member, ROOT) as probe:
         await probe.more_statuses()
     logins = [request for call, request in member.calls if call is Call.LOGIN]
     assert logins == [{"name": "root", "password": "secret"}]
@@ -110,13 +110,15 @@ async def test_refused_login_is_not_repeated() -> None:
     member = FakeMember()
     member.has_users = True
     member.login = GRPCError(Status.UNKNOWN, "etcdserver: authentication failed, invalid user ID or password")
-    async with watching(member, ROOT) as probe:
+    async with serve_and_monitor(member, ROOT) as probe:
         await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.BAD_CREDENTIALS)])
     assert member.count(Call.LOGIN) == 1
 
 
 async def test_user_without_a_role_learns_how_to_get_one() -> None:
-    async with watching(FakeMember(GRPCError(Status.PERMISSION_DENIED, "etcdserver: permission denied"))) as probe:
+    async with serve_and_monitor(
+        FakeMember(GRPCError(Status.PERMISSION_DENIED, "etcdserver: permission denied"))
+    ) as probe:
         await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.NOT_ADMIN)])
     assert "Grant it the role root" in explain(Cause.NOT_ADMIN, "", "member").next_step
 
@@ -125,7 +127,7 @@ async def test_login_without_quorum_is_not_repeated_immediately() -> None:
     member = FakeMember()
     member.has_users = True
     member.login = GRPCError(Status.UNAVAILABLE, "etcdserver: request timed out")
-    async with watching(member, ROOT) as probe:
+    async with serve_and_monitor(member, ROOT) as probe:
         await probe.until(lambda: (Phase.BACKOFF, Cause.SERVER_ERROR) in probe.phases)
         member.has_users = False
         await probe.until(lambda: probe.phases[-1][0] is Phase.LIVE)
@@ -137,7 +139,7 @@ async def test_login_without_quorum_is_not_repeated_immediately() -> None:
 async def test_metrics_keep_member_connected_during_timeouts(
     do_metrics_hang: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with watching(FakeMember()) as probe:
+    async with serve_and_monitor(FakeMember()) as probe:
         await probe.until(lambda: probe.has_metrics)
         monkeypatch.setattr(EtcdClient, "read", time_out)
         if do_metrics_hang:
@@ -151,7 +153,7 @@ async def test_metrics_connect_member_without_any_status(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(EtcdClient, "read", time_out)
-    async with watching(FakeMember()) as probe:
+    async with serve_and_monitor(FakeMember()) as probe:
         await probe.until(lambda: probe.has_metrics)
     assert set(probe.leaders) == {""}
 
@@ -160,7 +162,7 @@ async def test_metrics_connect_member_without_any_status(
 async def test_metrics_of_another_member_are_not_observed() -> None:
     member = FakeMember()
     own_metrics, member.metrics = member.metrics, FakeMember(number=2).metrics
-    async with watching(member) as probe:
+    async with serve_and_monitor(member) as probe:
         await probe.more_statuses(10)
         assert not probe.has_metrics
         member.metrics = own_metrics
@@ -170,7 +172,7 @@ async def test_metrics_of_another_member_are_not_observed() -> None:
 async def test_http_port_is_rejected() -> None:
     async with FakeMember().serving() as member:
         endpoint = member.endpoint()
-        async with session_with(
+        async with running_etcd_session(
             replace(endpoint, address=replace(endpoint.address, port=member.metrics_port))
         ) as probe:
             await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.NOT_FOUND)])
@@ -178,7 +180,7 @@ async def test_http_port_is_rejected() -> None:
 
 @pytest.mark.parametrize("reply", [GRPCError(Status.UNIMPLEMENTED, "unknown service"), {}])
 async def test_other_grpc_server_is_rejected(reply: Reply) -> None:
-    async with watching(FakeMember(reply)) as probe:
+    async with serve_and_monitor(FakeMember(reply)) as probe:
         await probe.until(lambda: probe.phases[-1:] == [(Phase.REJECTED, Cause.NOT_FOUND)])
 
 
@@ -201,7 +203,7 @@ async def test_check_of_a_learner_counts_no_members() -> None:
     ids=["too large", "impossible number"],
 )
 async def test_invalid_response_is_reported_and_polling_continues(odd: Reply) -> None:
-    async with watching(FakeMember(status_of(2), odd, status_of(3))) as probe:
+    async with serve_and_monitor(FakeMember(status_of(2), odd, status_of(3))) as probe:
         await probe.until(lambda: "3" in probe.leaders)
     assert [phase for phase, _cause in probe.phases] == [Phase.CONNECTING, Phase.LIVE, Phase.BACKOFF, Phase.LIVE]
 
@@ -212,7 +214,7 @@ async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool)
     member = FakeMember()
     member.members = {}
     member.urls = ["http://127.0.0.1:1"] if is_tunnel else []
-    async with watching(member) as probe:
+    async with serve_and_monitor(member) as probe:
         await probe.more_statuses()
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(EtcdClient, "read", AsyncMock(side_effect=CallError(Failure(Cause.REFUSED))))

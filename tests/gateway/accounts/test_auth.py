@@ -17,7 +17,7 @@ from helios_gateway.metrics.counters import Metrics
 from helios_protocol.endpoints import LoginResponse
 from helios_system.tasks import in_background
 from tests.gateway.seconds_clock import SecondsClock
-from tests.support.tokens import encoded
+from tests.support.tokens import encode_segment
 
 LIFETIMES = TokenLifetimes(life_s=10, refresh_life_s=30, key_life_s=15)
 
@@ -205,12 +205,12 @@ async def test_refresh_token_expires(auth: AuthService, clock: SecondsClock) -> 
         "é",
         "\udcff.x.y",
         "eyJhbGciOiJub25lIn0.e30.",
-        f"{encoded(b'[' * 1400)}.e30.x",
-        f"{encoded(b'{}')}.e30.x",
-        f"{encoded([])}.e30.x",
-        f"{encoded({'alg': 'HS256', 'kid': 7})}.e30.x",
-        f"{encoded({'alg': 'HS256', 'kid': ['a']})}.e30.x",
-        f"{encoded({'alg': 'HS256'})}.e30.x",
+        f"{encode_segment(b'[' * 1400)}.e30.x",
+        f"{encode_segment(b'{}')}.e30.x",
+        f"{encode_segment([])}.e30.x",
+        f"{encode_segment({'alg': 'HS256', 'kid': 7})}.e30.x",
+        f"{encode_segment({'alg': 'HS256', 'kid': ['a']})}.e30.x",
+        f"{encode_segment({'alg': 'HS256'})}.e30.x",
         "x" * 1_000_000,
     ],
     ids=range(13),
@@ -245,7 +245,7 @@ async def test_other_jwt_algorithms_are_rejected(auth: AuthService, algorithm: s
     token = (await log_in(auth)).token
     key = auth._keys.current()
     _, claims, signature = token.split(".")
-    header = encoded({"alg": algorithm, "typ": "JWT", "kid": key.kid})
+    header = encode_segment({"alg": algorithm, "typ": "JWT", "kid": key.kid})
     for token_signature in ("", signature):
         assert auth.check(f"{header}.{claims}.{token_signature}") is None
     if algorithm in {"HS384", "HS512"}:

@@ -14,7 +14,7 @@ from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
 from tests.gateway.accounts.passwords import SECRET, WatchedPasswords
-from tests.support.gateway import Served, close_of, is_alive, serving
+from tests.support.gateway import RunningGateway, is_alive, receive_close, serving
 from tests.support.systems import removes_open_file
 
 REVOKED = (4403, "token revoked")
@@ -43,7 +43,7 @@ async def test_logout_closes_its_sockets_immediately(path: str) -> None:
         await served.log_in()
         sockets = [await served.open(autoclose=False) for _ in range(2)]
         assert await served.ask("POST", path, headers=served.headers) == (200, '{"ok":true}\n')
-        assert [await close_of(socket) for socket in sockets] == [REVOKED] * 2
+        assert [await receive_close(socket) for socket in sockets] == [REVOKED] * 2
         assert await is_alive(other)
         assert await served.ask("POST", path, headers=served.headers) == (401, "Invalid token\n")
         assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 401
@@ -51,7 +51,7 @@ async def test_logout_closes_its_sockets_immediately(path: str) -> None:
         assert await served.ask("POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
 
 
-async def test_logout_errors_match_go_gateway(served: Served) -> None:
+async def test_logout_errors_match_go_gateway(served: RunningGateway) -> None:
     path = "/api/auth/logout"
     assert await served.ask("GET", path, headers=served.headers) == (405, "Method not allowed\n")
     assert await served.ask("POST", path) == (401, "Missing authorization\n")
@@ -59,13 +59,13 @@ async def test_logout_errors_match_go_gateway(served: Served) -> None:
     assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 200
 
 
-async def test_readonly_user_can_log_out(served: Served) -> None:
+async def test_readonly_user_can_log_out(served: RunningGateway) -> None:
     await served.log_in("viewer", "viewer123")
     assert await served.ask("POST", "/api/auth/logout", headers=served.headers) == (200, '{"ok":true}\n')
     assert await served.ask("POST", "/api/auth/logout", headers=served.headers) == (401, "Invalid token\n")
 
 
-async def test_admin_can_revoke_the_sessions_of_one_user_or_all(served: Served) -> None:
+async def test_admin_can_revoke_the_sessions_of_one_user_or_all(served: RunningGateway) -> None:
     path = "/api/admin/revoke"
     socket = await served.open(autoclose=False)
     admin = served.headers
@@ -79,11 +79,11 @@ async def test_admin_can_revoke_the_sessions_of_one_user_or_all(served: Served) 
     status, text = await served.ask("POST", path, headers=admin, json={"all": True})
     assert status == 200
     assert json.loads(text) == {"ok": True, "logins": 1}
-    assert await close_of(socket) == REVOKED
+    assert await receive_close(socket) == REVOKED
     assert await served.ask("POST", path, headers=admin, json={"all": True}) == (401, "Invalid token\n")
 
 
-async def test_invalid_revocation_is_rejected(served: Served) -> None:
+async def test_invalid_revocation_is_rejected(served: RunningGateway) -> None:
     path = "/api/admin/revoke"
     for body in (
         b"",
@@ -105,14 +105,14 @@ async def test_invalid_revocation_is_rejected(served: Served) -> None:
     assert (await served.ask("GET", "/admin/cluster/status", headers=admin))[0] == 200
 
 
-async def test_refresh_token_reuse_closes_the_sockets_of_the_session(served: Served) -> None:
+async def test_refresh_token_reuse_closes_the_sockets_of_the_session(served: RunningGateway) -> None:
     body = {"refresh_token": served.refresh_token}
     socket = await served.open(autoclose=False)
     status, text = await served.ask("POST", "/api/auth/refresh", json=body)
     assert status == 200
     assert await is_alive(socket)
     assert await served.ask("POST", "/api/auth/refresh", json=body) == (401, "Invalid token\n")
-    assert await close_of(socket) == REVOKED
+    assert await receive_close(socket) == REVOKED
     new_headers = {"Authorization": f"Bearer {json.loads(text)['token']}"}
     assert (await served.ask("GET", "/admin/cluster/status", headers=new_headers))[0] == 401
     assert served.gateway.metrics.logins["reused"] == 1
@@ -127,7 +127,7 @@ async def test_refresh_keeps_the_socket_open_until_the_token_expires() -> None:
         served.clock.now_ns += 59 * 10**9
         assert await is_alive(socket)
         served.clock.now_ns += 10**9
-        assert await close_of(socket) == (4401, "token expired")
+        assert await receive_close(socket) == (4401, "token expired")
 
 
 @pytest.mark.parametrize(
@@ -145,7 +145,7 @@ async def test_changed_account_loses_its_sockets(file: AccountFile, command: Com
         await served.log_in("ada", SECRET)
         socket = await served.open(autoclose=False)
         command(*change, password="another one")
-        assert await close_of(socket) == REVOKED
+        assert await receive_close(socket) == REVOKED
         assert await is_alive(other)
         assert (await served.ask("GET", "/admin/cluster/status", headers=served.headers))[0] == 401
 
@@ -166,7 +166,7 @@ async def test_first_account_revokes_demo_sessions(file: AccountFile, command: C
     async with serving(accounts=DemoOrStoredAccounts(file)) as served:
         socket = await served.open(autoclose=False)
         command("add", "admin", "--role", "admin")
-        assert await close_of(socket) == REVOKED
+        assert await receive_close(socket) == REVOKED
         body = {"username": "admin", "password": "admin123"}
         assert await served.ask("POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
         await served.log_in("admin", SECRET)

@@ -9,7 +9,7 @@ import aiohttp
 import pytest
 
 from tests.e2e.attacks.wire import UPGRADE
-from tests.support.gateway import Served
+from tests.support.gateway import RunningGateway
 
 SELDOM_PER_S = 1e-6
 """A rate so low that no bucket leaks during a test."""
@@ -23,7 +23,9 @@ def logged(caplog: pytest.LogCaptureFixture, part: str) -> int:
     return sum(part in line for line in caplog.messages)
 
 
-async def log_in(served: Served, username: str, password: str, address: str = "") -> tuple[int, str, str | None]:
+async def log_in(
+    served: RunningGateway, username: str, password: str, address: str = ""
+) -> tuple[int, str, str | None]:
     """Status, body, Retry-After."""
     headers = {"X-Forwarded-For": address} if address else {}
     body = {"username": username, "password": password}
@@ -31,7 +33,7 @@ async def log_in(served: Served, username: str, password: str, address: str = ""
         return answer.status, await answer.text(), answer.headers.get("Retry-After")
 
 
-async def upgrade(served: Served, address: str = "") -> tuple[int, str, str | None]:
+async def upgrade(served: RunningGateway, address: str = "") -> tuple[int, str, str | None]:
     """Return the same for a WebSocket handshake. If the socket opens, close it."""
     headers = {**served.headers, **UPGRADE} | ({"X-Forwarded-For": address} if address else {})
     async with served.http.get(f"{served.url}/ws/cluster", headers=headers) as answer:
@@ -41,7 +43,7 @@ async def upgrade(served: Served, address: str = "") -> tuple[int, str, str | No
 
 
 @asynccontextmanager
-async def witness(served: Served) -> AsyncIterator[None]:
+async def witness(served: RunningGateway) -> AsyncIterator[None]:
     """A client that must not be affected: it gets its messages without a gap."""
     async with await served.open() as ws:
         last = await ws.receive_json(timeout=60)

@@ -21,14 +21,14 @@ from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import Limits
 from helios_protocol.endpoints import REFRESH_PATH
 from tests.gateway.admission.clients import ASK
-from tests.support.gateway import SLOW, Served, is_alive, serving
+from tests.support.gateway import QUIET_LIMITS, RunningGateway, is_alive, serving
 from tests.support.programs import import_uvloop
 from tests.support.systems import loopback_addresses
 from tests.support.waiting import DEADLINE_S, until
 
 pytestmark = [pytest.mark.slow, loopback_addresses]
 
-LIMITS = replace(SLOW, connections=8, header_s=3600, body_s=3600)
+LIMITS = replace(QUIET_LIMITS, connections=8, header_s=3600, body_s=3600)
 """Timeouts never free a connection during a test."""
 GET = b"GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"
 POST = b"POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\n"
@@ -85,7 +85,7 @@ FAILURES = {
 class Target:
     """A gateway under attack. Its session opens a new connection for each request."""
 
-    served: Served
+    served: RunningGateway
     trust: ssl.SSLContext | None
     sockets: ExitStack
 

@@ -11,13 +11,13 @@ from msgspec.structs import replace
 
 from helios_gateway.admission.limits import Limits
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
-from tests.support.gateway import SLOW, serving
+from tests.support.gateway import QUIET_LIMITS, serving
 from tests.support.systems import loopback_addresses
 from tests.support.waiting import until
 
 
 async def test_socket_limit_per_user_does_not_affect_others(caplog: pytest.LogCaptureFixture) -> None:
-    limits = replace(SLOW, sockets_per_user=2)
+    limits = replace(QUIET_LIMITS, sockets_per_user=2)
     async with serving(limits=limits, readonly_may_watch=True) as served:
         async with await served.open() as first:
             async with witness(served):
@@ -41,7 +41,7 @@ async def test_socket_limit_per_user_does_not_affect_others(caplog: pytest.LogCa
 
 
 async def test_total_socket_limit_does_not_affect_http(caplog: pytest.LogCaptureFixture) -> None:
-    async with serving(limits=replace(SLOW, sockets=1)) as served:
+    async with serving(limits=replace(QUIET_LIMITS, sockets=1)) as served:
         async with witness(served):
             assert await upgrade(served) == (503, "All 1 sockets are in use: try again in 5 s\n", "5")
             url = f"{served.url}/admin/cluster/status"
@@ -52,7 +52,7 @@ async def test_total_socket_limit_does_not_affect_http(caplog: pytest.LogCapture
 
 
 async def test_new_sockets_are_rate_limited_per_user_and_address(caplog: pytest.LogCaptureFixture) -> None:
-    limits = replace(SLOW, upgrades_per_s=0.01, upgrades_burst=3)
+    limits = replace(QUIET_LIMITS, upgrades_per_s=0.01, upgrades_burst=3)
     async with serving(limits=limits, is_proxied=True, readonly_may_watch=True) as served:
         async with witness(served):
             for last in range(2):
@@ -71,7 +71,7 @@ async def test_new_sockets_are_rate_limited_per_user_and_address(caplog: pytest.
 
 
 async def test_new_sockets_of_an_address_are_counted_for_all_users() -> None:
-    limits = replace(SLOW, upgrades_per_s=0.01, upgrades_burst=2)
+    limits = replace(QUIET_LIMITS, upgrades_per_s=0.01, upgrades_burst=2)
     async with serving(limits=limits, readonly_may_watch=True) as served:
         assert (await upgrade(served))[0] == 101
         await served.log_in("viewer", "viewer123")
@@ -80,7 +80,7 @@ async def test_new_sockets_of_an_address_are_counted_for_all_users() -> None:
 
 async def test_connection_rate_limit_responds_before_the_request(caplog: pytest.LogCaptureFixture) -> None:
     started_s = time.monotonic()
-    async with serving(limits=replace(SLOW, connects_per_s=0.01, connects_burst=5)) as served:
+    async with serving(limits=replace(QUIET_LIMITS, connects_per_s=0.01, connects_burst=5)) as served:
         port = served.gateway.ports["node1"].number
         async with witness(served):
             # The session has one: that of its login became the socket.
@@ -96,7 +96,7 @@ async def test_connection_rate_limit_responds_before_the_request(caplog: pytest.
 
 
 @pytest.mark.parametrize("is_reset", [True, False])
-@pytest.mark.parametrize("limits", [replace(SLOW, connects_per_s=SELDOM_PER_S, connects_burst=2), SLOW])
+@pytest.mark.parametrize("limits", [replace(QUIET_LIMITS, connects_per_s=SELDOM_PER_S, connects_burst=2), QUIET_LIMITS])
 async def test_client_that_disconnects_before_accept_leaves_nothing(
     caplog: pytest.LogCaptureFixture, limits: Limits, *, is_reset: bool
 ) -> None:
@@ -113,7 +113,7 @@ async def test_client_that_disconnects_before_accept_leaves_nothing(
 
 
 async def test_proxy_connections_are_not_limited_per_address() -> None:
-    limits = replace(SLOW, connects_per_s=0.01, connects_burst=2)
+    limits = replace(QUIET_LIMITS, connects_per_s=0.01, connects_burst=2)
     async with serving(limits=limits, is_proxied=True) as served:
         port = served.gateway.ports["node1"].number
         for _ in range(10):
@@ -121,7 +121,7 @@ async def test_proxy_connections_are_not_limited_per_address() -> None:
 
 
 async def test_connection_limit_returns_503_with_retry_after() -> None:
-    async with serving(limits=replace(SLOW, connections=1)) as served, witness(served):
+    async with serving(limits=replace(QUIET_LIMITS, connections=1)) as served, witness(served):
         port = served.gateway.ports["node1"].number
         answers = await asyncio.gather(*(raw(port, ASK) for _ in range(200)), return_exceptions=True)
         responses = [answer for answer in answers if isinstance(answer, bytes) and answer]
@@ -135,7 +135,7 @@ async def test_connection_limit_returns_503_with_retry_after() -> None:
 @loopback_addresses
 @pytest.mark.usefixtures("endless_grace")
 async def test_one_address_cannot_use_all_connections(caplog: pytest.LogCaptureFixture) -> None:
-    async with serving(limits=replace(SLOW, connections_per_address=3)) as served:
+    async with serving(limits=replace(QUIET_LIMITS, connections_per_address=3)) as served:
         connections = served.gateway.client_limits.connections
         port = served.gateway.ports["node1"].number
         await until(lambda: len(connections) == 1)

@@ -16,11 +16,11 @@ from helios_gateway.metrics.counters import Metrics
 from helios_protocol.endpoints import LoginResponse
 from tests.gateway.admission.clients import log_in, logged, witness
 from tests.gateway.seconds_clock import SecondsClock
-from tests.support.gateway import SLOW, serving
+from tests.support.gateway import QUIET_LIMITS, serving
 
 
 async def test_wrong_passwords_cause_a_wait_with_retry_after(caplog: pytest.LogCaptureFixture) -> None:
-    async with serving(limits=replace(SLOW, login_free=2, login_wait_s=1000.0), is_proxied=True) as served:
+    async with serving(limits=replace(QUIET_LIMITS, login_free=2, login_wait_s=1000.0), is_proxied=True) as served:
         async with witness(served):
             for _ in range(3):
                 assert (await log_in(served, "nobody", "geheim", "192.0.2.1"))[0] == 401
@@ -38,7 +38,7 @@ async def test_wrong_passwords_cause_a_wait_with_retry_after(caplog: pytest.LogC
 
 
 async def test_correct_password_after_the_wait_resets_the_backoff() -> None:
-    async with serving(limits=replace(SLOW, login_free=1, login_wait_s=100.0)) as served:
+    async with serving(limits=replace(QUIET_LIMITS, login_free=1, login_wait_s=100.0)) as served:
         served.gateway.client_limits.login_throttle._now_s = clock = SecondsClock(served.gateway.client_limits.now_s())
         for _ in range(2):
             assert (await log_in(served, "admin", "geheim"))[0] == 401
@@ -55,7 +55,7 @@ async def test_strangers_cannot_lock_a_user_out_after_a_restart(tmp_path: Path) 
     passwords = Passwords(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))
     database.add("ada", passwords.hash("correct horse"), AccountRole.ADMIN)
     database.close()
-    limits = replace(SLOW, login_free=1, login_wait_s=1000.0)
+    limits = replace(QUIET_LIMITS, login_free=1, login_wait_s=1000.0)
     for is_restarted in (False, True):
         file = AccountFile(database.path, passwords)
         file.load()
@@ -75,7 +75,7 @@ async def test_strangers_cannot_lock_a_user_out_after_a_restart(tmp_path: Path) 
 
 
 async def test_successful_login_lifts_the_wait_for_that_user_only() -> None:
-    limits = replace(SLOW, login_free=2, login_wait_s=1000.0)
+    limits = replace(QUIET_LIMITS, login_free=2, login_wait_s=1000.0)
     async with serving(limits=limits, is_proxied=True, is_logged_in=False) as served:
         # An attacker with an account of its own logs in after each guess.
         statuses = []
@@ -91,7 +91,7 @@ async def test_successful_login_lifts_the_wait_for_that_user_only() -> None:
 
 
 async def test_known_address_skips_login_queue() -> None:
-    guesses = ClientLimits(replace(SLOW, logins_waiting=1), Metrics(), DEMO_ACCOUNTS).login_throttle
+    guesses = ClientLimits(replace(QUIET_LIMITS, logins_waiting=1), Metrics(), DEMO_ACCOUNTS).login_throttle
     is_over = asyncio.Event()
 
     async def succeed() -> LoginResponse:
@@ -111,7 +111,7 @@ async def test_known_address_skips_login_queue() -> None:
 
 
 async def test_login_rate_limit_applies_to_correct_passwords(caplog: pytest.LogCaptureFixture) -> None:
-    async with serving(limits=replace(SLOW, logins_per_s=0.01, logins_burst=2), is_proxied=True) as served:
+    async with serving(limits=replace(QUIET_LIMITS, logins_per_s=0.01, logins_burst=2), is_proxied=True) as served:
         answers = [await log_in(served, "admin", "admin123", "192.0.2.1") for _ in range(3)]
         assert [status for status, _, _ in answers] == [200, 200, 429]
         assert answers[-1][1:] == ('{"error":"Too many logins: try again in 100 s"}\n', "100")
@@ -121,7 +121,7 @@ async def test_login_rate_limit_applies_to_correct_passwords(caplog: pytest.LogC
 
 
 async def test_concurrent_guesses_are_limited_like_sequential_ones() -> None:
-    async with serving(limits=replace(SLOW, login_free=3, login_wait_s=1000.0)) as served:
+    async with serving(limits=replace(QUIET_LIMITS, login_free=3, login_wait_s=1000.0)) as served:
         answers = await asyncio.gather(*(log_in(served, "admin", "geheim") for _ in range(60)))
         statuses = Counter(status for status, _, _ in answers)
         assert set(statuses) == {401, 429}
@@ -133,7 +133,7 @@ async def test_full_login_queue_returns_503_with_retry_after(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     metrics = Metrics()
-    guesses = ClientLimits(replace(SLOW, logins_waiting=1), metrics, DEMO_ACCOUNTS).login_throttle
+    guesses = ClientLimits(replace(QUIET_LIMITS, logins_waiting=1), metrics, DEMO_ACCOUNTS).login_throttle
     is_looked_at = asyncio.Event()
 
     async def look() -> LoginFailure:

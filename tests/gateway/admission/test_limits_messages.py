@@ -12,12 +12,12 @@ from helios_gateway.backend import NodeEvent
 from helios_protocol.messages import PeerChange
 from tests.gateway.admission.clients import SELDOM_PER_S, TOPICS, closed, logged, witness
 from tests.gateway.raw_socket import RawSocket
-from tests.support.gateway import SLOW, Served, ping, serving
+from tests.support.gateway import QUIET_LIMITS, RunningGateway, ping, serving
 from tests.support.waiting import until
 
 
 async def test_message_rate_limit_sends_errors_then_closes(caplog: pytest.LogCaptureFixture) -> None:
-    limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=10)
+    limits = replace(QUIET_LIMITS, messages_per_s=SELDOM_PER_S, messages_burst=10)
     async with serving(limits=limits) as served:
         async with await served.open() as ws:
             async with witness(served):
@@ -39,7 +39,7 @@ async def test_message_rate_limit_sends_errors_then_closes(caplog: pytest.LogCap
 
 @pytest.mark.parametrize("kind", ["ping", "pong"])
 async def test_native_pings_and_pongs_count_as_messages(kind: str) -> None:
-    limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3)
+    limits = replace(QUIET_LIMITS, messages_per_s=SELDOM_PER_S, messages_burst=3)
     async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
         for _ in range(7):
             await (ws.ping() if kind == "ping" else ws.pong())
@@ -52,7 +52,7 @@ async def test_native_pings_and_pongs_count_as_messages(kind: str) -> None:
 
 
 async def test_flood_during_the_closing_handshake_is_not_answered() -> None:
-    limits = replace(SLOW, messages_per_s=SELDOM_PER_S, messages_burst=3, grace_s=3600)
+    limits = replace(QUIET_LIMITS, messages_per_s=SELDOM_PER_S, messages_burst=3, grace_s=3600)
     async with serving(limits=limits) as served:
         with await RawSocket.open(served) as ws:
             async with served.http.post(f"{served.url}/api/auth/logout", headers=served.headers) as answer:
@@ -66,7 +66,7 @@ async def test_flood_during_the_closing_handshake_is_not_answered() -> None:
 
 
 async def test_messages_within_the_rate_get_no_error() -> None:
-    limits = replace(SLOW, messages_per_s=1e6, messages_burst=1)
+    limits = replace(QUIET_LIMITS, messages_per_s=1e6, messages_burst=1)
     async with serving(limits=limits) as served, await served.open() as ws:
         await ws.receive_json(timeout=60)
         for _ in range(200):
@@ -74,7 +74,7 @@ async def test_messages_within_the_rate_get_no_error() -> None:
 
 
 async def test_subscription_rate_limit_keeps_the_last_subscription(caplog: pytest.LogCaptureFixture) -> None:
-    limits = replace(SLOW, subscribes_per_s=SELDOM_PER_S, subscribes_burst=2)
+    limits = replace(QUIET_LIMITS, subscribes_per_s=SELDOM_PER_S, subscribes_burst=2)
     async with serving(limits=limits) as served:
         async with await served.open() as ws:
             async with witness(served):
@@ -97,7 +97,7 @@ async def test_subscription_rate_limit_keeps_the_last_subscription(caplog: pytes
 @pytest.mark.slow
 @pytest.mark.parametrize("topic", TOPICS)
 @pytest.mark.parametrize("value", ["yes", 1, 1.5, None, [], {}, [True]])
-async def test_invalid_subscription_flag_is_rejected_by_name(served: Served, topic: str, value: Any) -> None:
+async def test_invalid_subscription_flag_is_rejected_by_name(served: RunningGateway, topic: str, value: Any) -> None:
     async with await served.open() as ws:
         first = await ws.receive_json(timeout=60)
         await ws.send_str(json.dumps({"type": "subscribe", "data": {topic: value}}))
@@ -133,7 +133,7 @@ async def test_invalid_subscription_flag_is_rejected_by_name(served: Served, top
     ],
     ids=lambda frame: frame[:40],
 )
-async def test_undocumented_messages_are_rejected_and_counted(served: Served, frame: str) -> None:
+async def test_undocumented_messages_are_rejected_and_counted(served: RunningGateway, frame: str) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
         await ws.send_str(frame)
@@ -145,7 +145,7 @@ async def test_undocumented_messages_are_rejected_and_counted(served: Served, fr
 
 
 async def test_repeated_malformed_messages_close_the_socket(caplog: pytest.LogCaptureFixture) -> None:
-    async with serving(limits=replace(SLOW, malformed_per_s=SELDOM_PER_S, malformed_burst=3)) as served:
+    async with serving(limits=replace(QUIET_LIMITS, malformed_per_s=SELDOM_PER_S, malformed_burst=3)) as served:
         async with await served.open() as ws:
             async with witness(served):
                 for _ in range(4):
@@ -158,7 +158,7 @@ async def test_repeated_malformed_messages_close_the_socket(caplog: pytest.LogCa
     assert logged(caplog, "it sends malformed messages") == 1
 
 
-async def test_too_large_message_closes_the_socket(served: Served, caplog: pytest.LogCaptureFixture) -> None:
+async def test_too_large_message_closes_the_socket(served: RunningGateway, caplog: pytest.LogCaptureFixture) -> None:
     async with await served.open() as ws, witness(served):
         await ws.send_str("geheim" + "x" * (64 << 10))
         code, errors = await closed(ws)

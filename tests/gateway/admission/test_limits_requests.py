@@ -17,13 +17,13 @@ from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
-from tests.support.gateway import SLOW, Served, serving
+from tests.support.gateway import QUIET_LIMITS, RunningGateway, serving
 from tests.support.waiting import until
 
 
 @pytest.mark.slow
 async def test_slow_and_large_requests_are_rejected(caplog: pytest.LogCaptureFixture) -> None:
-    async with serving(limits=replace(SLOW, header_s=0.1, body_s=0.1, body_bytes=100)) as served:
+    async with serving(limits=replace(QUIET_LIMITS, header_s=0.1, body_s=0.1, body_bytes=100)) as served:
         port = served.gateway.ports["node1"].number
         head = b"POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n"
         async with witness(served):
@@ -52,7 +52,7 @@ async def test_slow_and_large_requests_are_rejected(caplog: pytest.LogCaptureFix
 )
 @pytest.mark.parametrize("is_pipelined", [True, False])
 async def test_header_timeout_applies_to_every_request(before: bytes, *, is_pipelined: bool) -> None:
-    async with serving(limits=replace(SLOW, header_s=0.2), is_logged_in=False) as served:
+    async with serving(limits=replace(QUIET_LIMITS, header_s=0.2), is_logged_in=False) as served:
         port = served.gateway.ports["node1"].number
         idle_reader, idle = await asyncio.open_connection("127.0.0.1", port)
         idle.write(before or ASK.replace(b"close", b"keep-alive"))
@@ -76,7 +76,7 @@ async def test_header_timeout_applies_to_every_request(before: bytes, *, is_pipe
 
 
 @pytest.mark.parametrize("is_chunked", [True, False])
-async def test_chunked_body_keeps_the_connection_open(served: Served, *, is_chunked: bool) -> None:
+async def test_chunked_body_keeps_the_connection_open(served: RunningGateway, *, is_chunked: bool) -> None:
     body = json.dumps({"username": "admin", "password": "admin123", "x": "x" * 60_000}).encode()
 
     async def parts() -> AsyncIterator[bytes]:
@@ -101,7 +101,7 @@ async def test_chunked_body_keeps_the_connection_open(served: Served, *, is_chun
 @pytest.mark.parametrize("path", ["/api/auth/login", "/healthz", "/nowhere"])
 @pytest.mark.parametrize("encoding", ["gzip", "deflate", "br", "zstd", "GZIP", "gzip, identity", "unheard-of"])
 async def test_compressed_request_is_answered_with_415(
-    served: Served, path: str, encoding: str, caplog: pytest.LogCaptureFixture
+    served: RunningGateway, path: str, encoding: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     head = f"POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Encoding: {encoding}\r\nContent-Length: 6\r\n\r\n"
     async with witness(served):
@@ -114,7 +114,7 @@ async def test_compressed_request_is_answered_with_415(
 
 
 async def test_disconnect_before_handler_logs_no_error(
-    served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+    served: RunningGateway, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     receive = HttpConnection.data_received
 
@@ -133,7 +133,7 @@ async def test_disconnect_before_handler_logs_no_error(
 
 
 async def test_disconnect_within_a_body_is_not_logged_as_an_error(
-    served: Served, caplog: pytest.LogCaptureFixture
+    served: RunningGateway, caplog: pytest.LogCaptureFixture
 ) -> None:
     gateway = served.gateway
     port = gateway.ports["node1"].number
@@ -148,7 +148,9 @@ async def test_disconnect_within_a_body_is_not_logged_as_an_error(
     assert not [record for record in caplog.records if record.exc_info]
 
 
-async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: pytest.LogCaptureFixture) -> None:
+async def test_rejected_requests_are_counted_by_reason(
+    served: RunningGateway, caplog: pytest.LogCaptureFixture
+) -> None:
     caplog.set_level(logging.INFO)
     admin = dict(served.headers)
     url = f"{served.url}/ws/cluster"
@@ -195,7 +197,9 @@ async def test_rejected_requests_are_counted_by_reason(served: Served, caplog: p
 async def test_proxy_uses_last_forwarded_address(
     caplog: pytest.LogCaptureFixture, chain: str, client_address: str
 ) -> None:
-    async with serving(limits=replace(SLOW, upgrades_burst=1, upgrades_per_s=SELDOM_PER_S), is_proxied=True) as served:
+    async with serving(
+        limits=replace(QUIET_LIMITS, upgrades_burst=1, upgrades_per_s=SELDOM_PER_S), is_proxied=True
+    ) as served:
         assert [(await upgrade(served, chain))[0] for _ in range(2)] == [101, 429]
     assert logged(caplog, f"admin at {client_address}: too many new sockets") == 1
 
@@ -203,7 +207,7 @@ async def test_proxy_uses_last_forwarded_address(
 @pytest.mark.parametrize("is_proxied", [True, False])
 @pytest.mark.parametrize("address", ["192.0.2.1", "127.0.0.1", "geheim", ""])
 async def test_faults_through_a_proxy_are_rejected(address: str, *, is_proxied: bool) -> None:
-    async with serving(limits=SLOW, is_proxied=is_proxied) as served:
+    async with serving(limits=QUIET_LIMITS, is_proxied=is_proxied) as served:
         served.headers["X-Forwarded-For"] = address
         async with served.http.post(
             f"{served.url}/api/demo/faults", json={"fault": "stop", "node": "node1"}, headers=served.headers
@@ -213,7 +217,7 @@ async def test_faults_through_a_proxy_are_rejected(address: str, *, is_proxied: 
 
 
 async def test_behind_a_proxy_no_client_counts_as_local() -> None:
-    async with serving(limits=SLOW, is_proxied=True) as served:
+    async with serving(limits=QUIET_LIMITS, is_proxied=True) as served:
         url = f"{served.url}/api/demo/faults"
         fault = {"fault": "stop", "node": "node1"}
         # Some proxies add no header.
@@ -239,7 +243,7 @@ async def test_behind_a_proxy_no_client_counts_as_local() -> None:
     ],
 )
 async def test_proxy_headers_are_rejected_without_behind_proxy(
-    served: Served, path: str, name: str, value: str, caplog: pytest.LogCaptureFixture
+    served: RunningGateway, path: str, name: str, value: str, caplog: pytest.LogCaptureFixture
 ) -> None:
     """Otherwise the demo's passwords would let in every client of the proxy."""
     async with served.http.get(f"{served.url}{path}", headers={name: value}) as answer:
@@ -280,7 +284,7 @@ async def test_readonly_users_can_watch_but_not_inject_faults() -> None:
 
 @pytest.mark.slow
 async def test_one_user_can_open_500_sockets_quickly() -> None:
-    async with serving(limits=SLOW) as served:
+    async with serving(limits=QUIET_LIMITS) as served:
         url = f"{served.url}/ws/cluster"
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
             sockets = await asyncio.gather(*(http.ws_connect(url, headers=served.headers) for _ in range(500)))

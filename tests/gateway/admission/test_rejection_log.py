@@ -9,7 +9,7 @@ from helios_gateway.admission.limits import Limits, MessageLimits
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.seconds_clock import SecondsClock
-from tests.support.gateway import Served
+from tests.support.gateway import RunningGateway
 
 
 def test_rejections_are_counted_and_logged_once_per_second(caplog: pytest.LogCaptureFixture) -> None:
@@ -35,7 +35,7 @@ def test_rejections_are_counted_and_logged_once_per_second(caplog: pytest.LogCap
 
 
 async def test_auth_warnings_omit_credentials(
-    served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+    served: RunningGateway, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(rejection_log, "_LOG_INTERVAL_S", 3600)
     for _ in range(3):

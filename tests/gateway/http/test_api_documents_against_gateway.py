@@ -25,7 +25,7 @@ from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.topics import Topic
 from tests.support.documented_messages import SERVER_MESSAGE_TYPES
-from tests.support.gateway import Served, serving
+from tests.support.gateway import RunningGateway, serving
 from tests.support.spec_messages import UNSUBSCRIBE_FRAME
 from tests.support.waiting import until
 
@@ -217,7 +217,7 @@ def test_message_without_a_field_does_not_match_the_document(kind: str, seen: Se
 
 
 @pytest.mark.parametrize("path", [OPENAPI_PATH, ASYNCAPI_PATH])
-async def test_api_documents_need_no_token(path: str, served: Served) -> None:
+async def test_api_documents_need_no_token(path: str, served: RunningGateway) -> None:
     async with aiohttp.ClientSession() as http:
         async with http.get(served.url + path, headers={"Origin": "http://localhost:3000"}) as answer:
             assert answer.status == 200

@@ -12,13 +12,13 @@ from prometheus_client.openmetrics.parser import text_string_to_metric_families 
 from prometheus_client.parser import text_string_to_metric_families
 
 from helios_gateway.http.health import STALL_TIMEOUT_S
-from tests.support.gateway import Served, serving
+from tests.support.gateway import RunningGateway, serving
 from tests.support.waiting import until
 
 OPENMETRICS = "application/openmetrics-text; version=1.0.0"
 
 
-async def figures(served: Served) -> dict[tuple[str, str], float]:
+async def figures(served: RunningGateway) -> dict[tuple[str, str], float]:
     """Every sample of `/metrics`, by its name and the value of its label."""
     status, text = await served.ask("GET", "/metrics")
     assert status == 200
@@ -28,13 +28,13 @@ async def figures(served: Served) -> dict[tuple[str, str], float]:
     }
 
 
-async def test_health_checks_need_no_token_and_no_allowed_host(served: Served) -> None:
+async def test_health_checks_need_no_token_and_no_allowed_host(served: RunningGateway) -> None:
     assert await served.ask("GET", "/healthz", headers={"Host": "10.1.2.3"}) == (200, "ok\n")
     await until(served.gateway.health.is_ready)
     assert await served.ask("GET", "/readyz", headers={"Host": "10.1.2.3"}) == (200, "ready\n")
 
 
-async def test_metrics_need_an_allowed_host(served: Served) -> None:
+async def test_metrics_need_an_allowed_host(served: RunningGateway) -> None:
     assert (await served.ask("GET", "/metrics", headers={"Host": "evil.example"}))[0] == 403
 
 
@@ -53,7 +53,7 @@ async def test_remote_metrics_request_needs_token() -> None:
 
 
 @pytest.mark.parametrize("path", ["/healthz", "/readyz", "/metrics"])
-async def test_health_checks_and_metrics_allow_only_get(served: Served, path: str) -> None:
+async def test_health_checks_and_metrics_allow_only_get(served: RunningGateway, path: str) -> None:
     async with served.http.post(f"{served.url}{path}") as answer:
         assert answer.status == 405
     async with served.http.head(f"{served.url}{path}") as answer:
@@ -105,7 +105,7 @@ async def test_draining_gateway_is_not_ready_and_rejects_clients() -> None:
         assert exc_info.value.status == 503
 
 
-async def test_events_are_counted(served: Served) -> None:
+async def test_events_are_counted(served: RunningGateway) -> None:
     async with await served.open() as socket, await served.open("node2") as other:
         await socket.receive_json(timeout=60)
         await other.receive_json(timeout=60)
@@ -129,7 +129,7 @@ async def test_events_are_counted(served: Served) -> None:
     assert (await figures(served))["helios_gateway_node_running", "node2"] == 0
 
 
-async def test_counters_start_at_zero(served: Served) -> None:
+async def test_counters_start_at_zero(served: RunningGateway) -> None:
     result = await figures(served)
     for name, reason in (
         ("logins", "reused"),
@@ -140,7 +140,7 @@ async def test_counters_start_at_zero(served: Served) -> None:
         assert result[f"helios_gateway_{name}_total", reason] == 0
 
 
-async def test_every_counter_of_the_gateway_is_exposed(served: Served) -> None:
+async def test_every_counter_of_the_gateway_is_exposed(served: RunningGateway) -> None:
     """A new counter that is not exposed fails here."""
     metrics = served.gateway.metrics
     for number, name in enumerate(type(metrics).__dataclass_fields__, 1):
@@ -153,7 +153,7 @@ async def test_every_counter_of_the_gateway_is_exposed(served: Served) -> None:
         assert 1000 + number in result, name
 
 
-async def test_openmetrics_is_used_if_preferred(served: Served) -> None:
+async def test_openmetrics_is_used_if_preferred(served: RunningGateway) -> None:
     async with served.http.get(f"{served.url}/metrics", headers={"Accept": OPENMETRICS}) as answer:
         assert answer.headers["Content-Type"].startswith("application/openmetrics-text; version=1.0.0")
         text = await answer.text()
@@ -164,14 +164,14 @@ async def test_openmetrics_is_used_if_preferred(served: Served) -> None:
         assert answer.headers["Content-Type"].startswith("text/plain; version=")
 
 
-async def test_invalid_openmetrics_version_is_ignored(served: Served) -> None:
+async def test_invalid_openmetrics_version_is_ignored(served: RunningGateway) -> None:
     accept = {"Accept": "application/openmetrics-text; version=a.b.c"}
     async with served.http.get(f"{served.url}/metrics", headers=accept) as answer:
         assert answer.status == 200
         assert answer.headers["Content-Type"].startswith("text/plain; version=")
 
 
-async def test_metrics_have_no_user_names_or_secrets(served: Served) -> None:
+async def test_metrics_have_no_user_names_or_secrets(served: RunningGateway) -> None:
     async with await served.open() as socket:
         await socket.receive_json(timeout=60)
         text = (await served.ask("GET", "/metrics"))[1]

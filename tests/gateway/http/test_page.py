@@ -16,7 +16,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_system.tasks import in_background
-from tests.support.browser import Page, browsing
+from tests.support.browser import Page, open_browser
 
 pytestmark = pytest.mark.real_server
 
@@ -81,7 +81,7 @@ async def page(cluster: MonitoredSimulation, route: Route, tmp_path: Path) -> As
     async with (
         gateway.serving(),
         await asyncio.start_server(route.serve, "127.0.0.1") as server,
-        browsing(tmp_path) as page,
+        open_browser(tmp_path) as page,
         asyncio.timeout(120),
     ):
         (route.port,) = (port.number for port in gateway.ports.values())

@@ -10,19 +10,19 @@ import pytest
 
 from helios_gateway.admission.limits import Limits
 from helios_protocol.endpoints import RestCall
-from tests.support.gateway import Served, serving
+from tests.support.gateway import RunningGateway, serving
 from tests.support.waiting import until
 
 PLAIN = "text/plain; charset=utf-8"
 
 
-async def ask(served: Served, method: str, path: str, **options: Any) -> tuple[int, str, dict[str, str]]:
+async def ask(served: RunningGateway, method: str, path: str, **options: Any) -> tuple[int, str, dict[str, str]]:
     async with served.http.request(method, served.url + path, **options) as answer:
         return answer.status, await answer.text(), dict(answer.headers)
 
 
 @pytest.mark.parametrize("path", ["/api/auth/login", "/api/v1/auth/login"])
-async def test_login_response_matches_go_gateway_as_json(served: Served, captures: Path, path: str) -> None:
+async def test_login_response_matches_go_gateway_as_json(served: RunningGateway, captures: Path, path: str) -> None:
     result = json.loads((captures / "rest_auth.json").read_text("utf-8"))
     requests: dict[str, tuple[str, dict[str, Any]]] = {
         "login bad password": ("POST", {"json": {"username": "admin", "password": "x"}}),
@@ -42,7 +42,7 @@ async def test_login_response_matches_go_gateway_as_json(served: Served, capture
     assert answer["expires_in"] == 900
 
 
-async def test_refresh_responds_like_login_and_works_once(served: Served) -> None:
+async def test_refresh_responds_like_login_and_works_once(served: RunningGateway) -> None:
     body = {"refresh_token": served.refresh_token}
     status, text, _ = await ask(served, "POST", "/api/auth/refresh", json=body)
     assert status == 200
@@ -116,14 +116,14 @@ async def test_admin_responses_reflect_events() -> None:
         ("/ws", 404, "404 page not found\n"),
     ],
 )
-async def test_not_found_is_plain_text(served: Served, path: str, status: int, body: str) -> None:
+async def test_not_found_is_plain_text(served: RunningGateway, path: str, status: int, body: str) -> None:
     result, text, headers = await ask(served, "GET", path, headers=served.headers)
     assert result == status
     assert text == body
     assert headers["Content-Type"] == PLAIN
 
 
-async def test_admin_request_validation(served: Served) -> None:
+async def test_admin_request_validation(served: RunningGateway) -> None:
     path = "/admin/cluster/status"
     token = served.headers["Authorization"].removeprefix("Bearer ")
     assert (await ask(served, "GET", f"{path}?token={token}"))[:2] == (401, "Missing authorization\n")
@@ -161,7 +161,7 @@ async def test_admin_request_validation(served: Served) -> None:
         ([], ""),
     ],
 )
-async def test_invalid_fault_names_its_field(served: Served, body: Any, field: str) -> None:
+async def test_invalid_fault_names_its_field(served: RunningGateway, body: Any, field: str) -> None:
     status, text, _ = await ask(served, "POST", "/api/demo/faults", json=body, headers=served.headers)
     answer = json.loads(text)
     assert status == 400
@@ -172,12 +172,12 @@ async def test_invalid_fault_names_its_field(served: Served, body: Any, field: s
     assert not answer["ok"]
 
 
-async def test_only_post_causes_a_fault(served: Served) -> None:
+async def test_only_post_causes_a_fault(served: RunningGateway) -> None:
     body = {"fault": "stop", "node": "node2"}
     assert (await ask(served, "GET", "/api/demo/faults", json=body, headers=served.headers))[0] == 405
 
 
-async def test_speed_pause_and_step_move_the_simulated_time_only(served: Served) -> None:
+async def test_speed_pause_and_step_move_the_simulated_time_only(served: RunningGateway) -> None:
     async def uptime_ms() -> int:
         text = (await ask(served, "GET", "/admin/cluster/uptime", headers=served.headers))[1]
         return int(json.loads(text)["current_uptime_ms"])
@@ -227,7 +227,7 @@ async def test_pages_from_loopback_or_allowed_origins_can_connect(origin: str) -
 @pytest.mark.parametrize(
     "origin", ["http://evil.example", "ftp://localhost", "null", "http://localhost.evil.example", "http://[::1"]
 )
-async def test_pages_of_other_origins_are_rejected(served: Served, origin: str) -> None:
+async def test_pages_of_other_origins_are_rejected(served: RunningGateway, origin: str) -> None:
     for method, path in (("POST", "/api/auth/login"), ("OPTIONS", "/api/auth/login"), ("GET", "/ws/cluster")):
         status, body, headers = await ask(served, method, path, headers=served.headers | {"Origin": origin})
         assert status == 403
@@ -235,7 +235,7 @@ async def test_pages_of_other_origins_are_rejected(served: Served, origin: str) 
         assert "Access-Control-Allow-Origin" not in headers
 
 
-async def test_unknown_host_name_is_rejected(served: Served) -> None:
+async def test_unknown_host_name_is_rejected(served: RunningGateway) -> None:
     status, body, _ = await ask(
         served, "GET", "/admin/cluster/status", headers=served.headers | {"Host": "evil.example"}
     )
@@ -243,11 +243,11 @@ async def test_unknown_host_name_is_rejected(served: Served) -> None:
     assert "Host not allowed" in body
 
 
-async def test_options_request_without_an_origin_gets_405(served: Served) -> None:
+async def test_options_request_without_an_origin_gets_405(served: RunningGateway) -> None:
     assert (await ask(served, "OPTIONS", "/api/auth/login"))[0] == 405
 
 
-async def test_request_log_has_the_path_and_no_secret(served: Served, caplog: pytest.LogCaptureFixture) -> None:
+async def test_request_log_has_the_path_and_no_secret(served: RunningGateway, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.DEBUG)
     token = served.headers["Authorization"].removeprefix("Bearer ")
     await ask(served, "GET", f"/ws/cluster?token={token}")
@@ -270,7 +270,7 @@ async def test_request_log_has_the_path_and_no_secret(served: Served, caplog: py
     ids=["TLS", "bad header", "no host", "long line"],
 )
 async def test_invalid_http_is_rejected_and_logged_without_its_text(
-    served: Served, caplog: pytest.LogCaptureFixture, sent: bytes
+    served: RunningGateway, caplog: pytest.LogCaptureFixture, sent: bytes
 ) -> None:
     caplog.set_level(logging.DEBUG)
     reader, writer = await asyncio.open_connection("127.0.0.1", served.gateway.ports["node1"].number)
@@ -283,7 +283,7 @@ async def test_invalid_http_is_rejected_and_logged_without_its_text(
     assert not [record for record in caplog.records if record.levelno >= logging.WARNING]
 
 
-async def test_responses_have_no_software_versions(served: Served) -> None:
+async def test_responses_have_no_software_versions(served: RunningGateway) -> None:
     _, _, headers = await ask(served, "GET", "/api/auth/login")
     assert headers["Server"] == "helios-gateway"
     async with served.http.ws_connect(f"{served.url}/ws/cluster", headers=served.headers) as ws:
@@ -337,13 +337,13 @@ async def test_unfinished_request_is_disconnected() -> None:
         writer.close()
 
 
-async def test_too_large_body_is_rejected(served: Served) -> None:
+async def test_too_large_body_is_rejected(served: RunningGateway) -> None:
     status, body, _ = await ask(served, "POST", "/api/auth/login", data=b" " * 70_000)
     assert status == 413
     assert body == '{"error":"Request too large"}\n'
 
 
-async def _leader(served: Served) -> str:
+async def _leader(served: RunningGateway) -> str:
     async with asyncio.timeout(60):
         while True:
             for node in ("node1", "node2", "node3"):

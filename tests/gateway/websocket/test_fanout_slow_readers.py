@@ -14,7 +14,7 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
 from helios_protocol.messages import PeerChange
 from tests.gateway.raw_socket import RawSocket
-from tests.support.gateway import Served, log_in, serving
+from tests.support.gateway import RunningGateway, log_in, serving
 from tests.support.programs import import_uvloop
 from tests.support.waiting import until
 
@@ -22,11 +22,11 @@ LIMITS = Limits(status_s=3600, latency_s=3600, uptime_s=3600, sweep_s=0.02, unse
 SHORT_LAG_LIMITS = replace(LIMITS, lag_s=0.05)
 
 
-def publish_change(served: Served, text: str = "x" * 10_000) -> None:
+def publish_change(served: RunningGateway, text: str = "x" * 10_000) -> None:
     served.gateway.hub.publish(NodeEvent("node1", PeerChange("node4", "added", text)))
 
 
-async def stall(served: Served) -> int:
+async def stall(served: RunningGateway) -> int:
     """Publish until the only client's socket buffers are full, and return the number of messages published."""
     metrics = served.gateway.metrics
     async with asyncio.timeout(60):
@@ -39,7 +39,7 @@ async def stall(served: Served) -> int:
     raise AssertionError
 
 
-def has_reported(served: Served, lost: int) -> bool:
+def has_reported(served: RunningGateway, lost: int) -> bool:
     return served.gateway.metrics.lost == lost
 
 

@@ -15,7 +15,7 @@ from helios_gateway.backend import NodeEvent, NodeRemoved
 from helios_protocol.messages import PeerChange
 from tests.e2e.attacks.wire import UPGRADE
 from tests.gateway.admission.clients import TOPICS
-from tests.support.gateway import SLOW, Served, next_of, ping, serving
+from tests.support.gateway import QUIET_LIMITS, RunningGateway, ping, receive_message, serving
 from tests.support.waiting import until
 
 SPEC_DATA = {
@@ -89,7 +89,7 @@ async def test_messages_match_protocol_docs() -> None:
         assert set(metric) == {"type", "help", "value"} | extra_keys
 
 
-async def test_first_message_is_node_status(served: Served) -> None:
+async def test_first_message_is_node_status(served: RunningGateway) -> None:
     for node in ("node1", "node2", "node3"):
         async with await served.open(node) as ws:
             message = await ws.receive_json(timeout=60)
@@ -107,7 +107,7 @@ async def test_periodic_messages_repeat() -> None:
     async with serving(limits=QUICK) as served, await served.open() as ws:
         for _ in range(3):
             for message_type in ("status", "latency", "uptime"):
-                await next_of(ws, message_type)
+                await receive_message(ws, message_type)
 
 
 @pytest.mark.slow
@@ -119,7 +119,7 @@ async def test_prev_links_to_previous_message() -> None:
         assert len({message["boot"] for message in messages}) == 1
 
 
-async def test_json_ping_gets_pong(served: Served) -> None:
+async def test_json_ping_gets_pong(served: RunningGateway) -> None:
     async with await served.open() as ws:
         first = await ws.receive_json(timeout=60)
 
@@ -144,7 +144,7 @@ async def test_json_ping_gets_pong(served: Served) -> None:
         ('{"type":5}', "type"),
     ],
 )
-async def test_invalid_request_gets_error(served: Served, frame: str, expected_error: str) -> None:
+async def test_invalid_request_gets_error(served: RunningGateway, frame: str, expected_error: str) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
 
@@ -158,7 +158,7 @@ async def test_invalid_request_gets_error(served: Served, frame: str, expected_e
         assert (await ws.receive_json(timeout=60))["type"] == "status_update"
 
 
-async def test_subscribe_filters_topics(served: Served) -> None:
+async def test_subscribe_filters_topics(served: RunningGateway) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
 
@@ -184,11 +184,11 @@ async def test_subscribe_filters_topics(served: Served) -> None:
 
 
 async def test_stopped_node_sends_errors() -> None:
-    async with serving(limits=replace(SLOW, status_s=0.05)) as served, await served.open("node2") as ws:
-        await next_of(ws, "status")
+    async with serving(limits=replace(QUIET_LIMITS, status_s=0.05)) as served, await served.open("node2") as ws:
+        await receive_message(ws, "status")
 
         await served.fault(fault="stop", node="node2")
-        error = await next_of(ws, "error")
+        error = await receive_message(ws, "error")
         assert error["data"] == {"error": "Failed to retrieve cluster status", "node_stopped": True}
 
         # The error replaces every periodic status, and a new client's initial status.
@@ -197,10 +197,10 @@ async def test_stopped_node_sends_errors() -> None:
             assert (await new_ws.receive_json(timeout=60))["type"] == "error"
 
         await served.fault(fault="start", node="node2")
-        assert (await next_of(ws, "status_update"))["data"]["node_id"] == "node2"
+        assert (await receive_message(ws, "status_update"))["data"]["node_id"] == "node2"
 
 
-async def test_fault_sends_one_update_per_client(served: Served) -> None:
+async def test_fault_sends_one_update_per_client(served: RunningGateway) -> None:
     async with await served.open("node1") as node1_ws, await served.open("node2") as node2_ws:
         for fault, types in (("stop", ["status_update", "error"]), ("start", ["status_update", "status_update"])):
             for ws in (node1_ws, node2_ws):
@@ -229,10 +229,10 @@ async def test_removed_node_closes_sockets() -> None:
         assert exc_info.value.status == 404
 
 
-async def test_pending_messages_precede_close(served: Served) -> None:
+async def test_pending_messages_precede_close(served: RunningGateway) -> None:
     hub = served.gateway.hub
     async with await served.open() as ws:
-        await next_of(ws, "status")
+        await receive_message(ws, "status")
 
         hub.publish(NodeEvent("node1", PeerChange("node1", "removed", "localhost:8001")))
         hub.publish(NodeRemoved("node1"))
@@ -244,7 +244,7 @@ async def test_pending_messages_precede_close(served: Served) -> None:
 
 
 async def test_missing_pong_closes_the_socket() -> None:
-    limits = replace(SLOW, ping_interval_s=0.05, pong_timeout_s=0.1)
+    limits = replace(QUIET_LIMITS, ping_interval_s=0.05, pong_timeout_s=0.1)
     async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
         frame_types = []
         async with asyncio.timeout(60):
@@ -258,7 +258,7 @@ async def test_missing_pong_closes_the_socket() -> None:
 
 
 async def test_pongs_keep_the_socket_open() -> None:
-    limits = replace(SLOW, ping_interval_s=0.02, pong_timeout_s=60)
+    limits = replace(QUIET_LIMITS, ping_interval_s=0.02, pong_timeout_s=60)
     async with serving(limits=limits) as served, await served.open(autoping=False) as ws:
         for _ in range(5):  # each ping is only sent once the previous one is answered
             async with asyncio.timeout(60):
@@ -267,7 +267,7 @@ async def test_pongs_keep_the_socket_open() -> None:
             await ws.pong(frame.data)
 
 
-async def test_socket_closes_when_session_expires(served: Served) -> None:
+async def test_socket_closes_when_session_expires(served: RunningGateway) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
         served.clock.now_ns += 800 * 10**9
@@ -289,7 +289,7 @@ async def test_socket_closes_when_session_expires(served: Served) -> None:
         assert frame.extra == "token expired"
 
 
-async def test_handshake_errors_match_go_gateway(served: Served, captures: Path) -> None:
+async def test_handshake_errors_match_go_gateway(served: RunningGateway, captures: Path) -> None:
     cases = {case["case"]: case for case in json.loads((captures / "handshake_failures.json").read_text("utf-8"))}
     admin_header = served.headers["Authorization"]
     token = admin_header.removeprefix("Bearer ")
@@ -324,7 +324,9 @@ async def test_handshake_errors_match_go_gateway(served: Served, captures: Path)
         assert expected_headers <= {field.lower() for field in fields}, name
 
 
-async def _raw_request(served: Served, method: str, path: str, headers: dict[str, str]) -> tuple[str, str, list[str]]:
+async def _raw_request(
+    served: RunningGateway, method: str, path: str, headers: dict[str, str]
+) -> tuple[str, str, list[str]]:
     port = served.gateway.ports["node1"].number
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     lines = [f"{method} {path} HTTP/1.1", "Host: localhost", *(f"{key}: {value}" for key, value in headers.items())]

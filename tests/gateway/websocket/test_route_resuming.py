@@ -11,15 +11,15 @@ from msgspec.structs import replace
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import NodeEvent, NodeRemoved
 from helios_protocol.messages import PeerChange
-from tests.support.gateway import SLOW, Served, serving
+from tests.support.gateway import QUIET_LIMITS, RunningGateway, serving
 
 
-def publish_peers(served: Served, *names: str, node: str = "node1") -> None:
+def publish_peers(served: RunningGateway, *names: str, node: str = "node1") -> None:
     for name in names:
         served.gateway.hub.publish(NodeEvent(node, PeerChange(name, "added", "localhost:8004")))
 
 
-async def resume(served: Served, since: str, node: str = "node1") -> aiohttp.ClientWebSocketResponse[bool]:
+async def resume(served: RunningGateway, since: str, node: str = "node1") -> aiohttp.ClientWebSocketResponse[bool]:
     url = f"{served.url}/ws/cluster"
     ws: aiohttp.ClientWebSocketResponse[bool] = await served.http.ws_connect(
         url, params={"node": node, "since": since}, headers=served.headers
@@ -27,7 +27,7 @@ async def resume(served: Served, since: str, node: str = "node1") -> aiohttp.Cli
     return ws
 
 
-async def connect_once(served: Served, node: str = "node1") -> dict[str, Any]:
+async def connect_once(served: RunningGateway, node: str = "node1") -> dict[str, Any]:
     """Connect, read the initial status, disconnect, and return the status."""
     async with await served.open(node) as ws:
         status: dict[str, Any] = await ws.receive_json(timeout=60)
@@ -38,7 +38,7 @@ def resume_point(message: dict[str, Any]) -> str:
     return f"{message['boot']}:{message['seq']}"
 
 
-async def test_resume_replays_before_status(served: Served) -> None:
+async def test_resume_replays_before_status(served: RunningGateway) -> None:
     last_message = await connect_once(served)
     publish_peers(served, "node4", "node5")
     publish_peers(served, "node6", node="node2")
@@ -55,7 +55,7 @@ async def test_resume_replays_before_status(served: Served) -> None:
     assert served.gateway.metrics.resumed == {"whole": 1}
 
 
-async def test_resume_with_nothing_missed(served: Served) -> None:
+async def test_resume_with_nothing_missed(served: RunningGateway) -> None:
     last_message = await connect_once(served)
 
     async with await resume(served, resume_point(last_message)) as ws:
@@ -65,7 +65,7 @@ async def test_resume_with_nothing_missed(served: Served) -> None:
     assert status["prev"] == last_message["seq"]
 
 
-async def test_replayed_message_matches_original(served: Served) -> None:
+async def test_replayed_message_matches_original(served: RunningGateway) -> None:
     async with await served.open() as ws:
         last_message = await ws.receive_json(timeout=60)
         publish_peers(served, "node4")
@@ -75,7 +75,7 @@ async def test_replayed_message_matches_original(served: Served) -> None:
         assert json.loads(await ws.receive_str(timeout=60)) == original
 
 
-async def test_resume_after_pong(served: Served) -> None:
+async def test_resume_after_pong(served: RunningGateway) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
         await ws.send_str('{"type":"ping"}')
@@ -89,7 +89,7 @@ async def test_resume_after_pong(served: Served) -> None:
     assert replayed_message["prev"] == pong["seq"]
 
 
-async def test_subscribe_after_resume(served: Served) -> None:
+async def test_subscribe_after_resume(served: RunningGateway) -> None:
     last_message = await connect_once(served)
     publish_peers(served, "node4")
 
@@ -108,10 +108,20 @@ async def test_subscribe_after_resume(served: Served) -> None:
 @pytest.mark.parametrize(
     ("limits", "since", "reason", "outcome"),
     [
-        (replace(SLOW, ring_messages=1), "{boot}:{seq}", "the messages after it are no longer available", "gone"),
-        (replace(SLOW, ring_bytes=100), "{boot}:{seq}", "the messages after it are no longer available", "gone"),
-        (SLOW, "another:{seq}", "the server has restarted, or is another recorder", "other_boot"),
-        (SLOW, "{boot}:999999", "this message does not exist yet", "gone"),
+        (
+            replace(QUIET_LIMITS, ring_messages=1),
+            "{boot}:{seq}",
+            "the messages after it are no longer available",
+            "gone",
+        ),
+        (
+            replace(QUIET_LIMITS, ring_bytes=100),
+            "{boot}:{seq}",
+            "the messages after it are no longer available",
+            "gone",
+        ),
+        (QUIET_LIMITS, "another:{seq}", "the server has restarted, or is another recorder", "other_boot"),
+        (QUIET_LIMITS, "{boot}:999999", "this message does not exist yet", "gone"),
     ],
 )
 async def test_failed_resume_sends_an_error_first(limits: Limits, since: str, reason: str, outcome: str) -> None:
@@ -131,7 +141,7 @@ async def test_failed_resume_sends_an_error_first(limits: Limits, since: str, re
         assert served.gateway.metrics.resumed == {outcome: 1}
 
 
-async def test_readded_node_has_a_new_replay_buffer(served: Served) -> None:
+async def test_readded_node_has_a_new_replay_buffer(served: RunningGateway) -> None:
     last_message = await connect_once(served, "node2")
     served.gateway.hub.publish(NodeRemoved("node2"))
 
@@ -144,14 +154,14 @@ async def test_readded_node_has_a_new_replay_buffer(served: Served) -> None:
 
 
 @pytest.mark.parametrize("since", ["", "5", "boot:", ":5", "boot:-5", "boot:x", "boot:5:6"])
-async def test_invalid_since_is_rejected(served: Served, since: str) -> None:
+async def test_invalid_since_is_rejected(served: RunningGateway, since: str) -> None:
     url = f"{served.url}/ws/cluster"
     async with served.http.get(url, params={"since": since}, headers=served.headers) as response:
         assert response.status == 400
         assert (await response.text()).startswith("since must be BOOT:SEQ")
 
 
-async def test_resume_replays_node_restart(served: Served) -> None:
+async def test_resume_replays_node_restart(served: RunningGateway) -> None:
     last_message = await connect_once(served, "node2")
     await served.fault(fault="stop", node="node2")
     await served.fault(fault="start", node="node2")

@@ -18,13 +18,13 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_system.tasks import Tasks
-from tests.support.qt.app import Start, open_window, program_in
+from tests.support.qt.app import Start, make_cluster_manager, open_window
 
 
 @pytest.fixture
 async def program(tmp_path: Path) -> AsyncIterator[ClusterManager]:
     """Give a program on folders of its own, without a keyring."""
-    application = program_in(tmp_path)
+    application = make_cluster_manager(tmp_path)
     yield application
     await application.fleet.end()
 
@@ -55,7 +55,7 @@ def start(qapp: QApplication, settings: QSettings, last: SessionFile, keyring: S
 
     @asynccontextmanager
     async def run() -> AsyncIterator[MainWindow]:
-        program = program_in(tmp_path, keyring)
+        program = make_cluster_manager(tmp_path, keyring)
         tasks = Tasks()
         session = SessionRestore(program, last)
         host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)

@@ -23,9 +23,9 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.style.theme import DARK
 from tests.qt.alerts.faults import lose_leader, recover, wait
 from tests.support.fakes import NS, FakeCluster, add_to_fleet, open_cluster
-from tests.support.qt.steps import arrived
+from tests.support.qt.steps import wait_for_selection
 from tests.support.qt.user import choose_action, click
-from tests.support.recordings import journal, replay_of_copy
+from tests.support.recordings import record_failover, replay_of_copy
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -117,14 +117,14 @@ async def test_unconfirmed_notification_requests_attention(
 
 
 async def test_a_replay_has_no_alerts(driver: WindowDriver, tmp_path: Path) -> None:
-    fake = await journal(tmp_path / "demo.journal")
+    fake = await record_failover(tmp_path / "demo.journal")
     window = driver.host.window
     host = driver.host
     host.window.view.navigator.show(driver.open(fake))
     window.view.navigator.open_file(await replay_of_copy(fake.monitor))
     for before_s, leader in (25, "node1"), (10, "node2"):
         window.view.navigator.select_time(fake.now_ns - before_s * NS)
-        await arrived(window)
+        await wait_for_selection(window)
         assert window.view.state.health.leader == leader
     assert driver.telling.alerting.all == ()
     await fake.monitor.close_recording()

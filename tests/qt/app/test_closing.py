@@ -12,9 +12,9 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, add_to_fleet, open_cluster
-from tests.support.qt.steps import arrived
+from tests.support.qt.steps import wait_for_selection
 from tests.support.qt.user import choose_action, click, press
-from tests.support.recordings import go_on, written
+from tests.support.recordings import advance_cluster, wait_until_written
 from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 
@@ -45,15 +45,15 @@ async def go_to(place: str, window: MainWindow, fake: FakeCluster) -> None:
         case "past":
             window.panels.charts.setFocus()
             press(window, "Left, Left, Left, Left")
-            await arrived(window)
+            await wait_for_selection(window)
         case "past incident":
             (incident,) = fake.monitor.state.open_incidents
             fake.phase("node1", Phase.SYNCING)
             fake.phase("node1", Phase.LIVE)
-            go_on(fake, 70, leader="node2", term=5)
-            await written(fake)
+            advance_cluster(fake, 70, leader="node2", term=5)
+            await wait_until_written(fake)
             window.view.navigator.open_incident(incident)
-            await arrived(window)
+            await wait_for_selection(window)
         case page:
             choose_action(window.commands[page])
 

@@ -13,7 +13,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.demo.demo_cluster import DemoOptions
 from helios_desktop.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
-from tests.support.qt.app import program_in
+from tests.support.qt.app import make_cluster_manager
 from tests.support.waiting import until
 
 
@@ -29,7 +29,7 @@ def phases(opened: OpenCluster) -> set[Phase]:
 
 @pytest.mark.slow
 async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None:
-    program = program_in(tmp_path)
+    program = make_cluster_manager(tmp_path)
     program.demo_options = DemoOptions(speed=5)
     async with embedded_gateway(seed=1, speed=5) as steady, AsyncExitStack() as dying:
         mortal = await dying.enter_async_context(embedded_gateway(seed=2, speed=5))

@@ -7,8 +7,8 @@ from helios_desktop.demo.seed_history import CRASH_S
 from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_protocol.timestamps import NS
-from tests.support.qt.graphs import drawn, samples
-from tests.support.qt.steps import arrived, click_time
+from tests.support.qt.graphs import ensure_drawn, samples
+from tests.support.qt.steps import click_time, wait_for_selection
 from tests.support.qt.user import click
 from tests.support.waiting import until
 from tests.tiers import slow_except
@@ -42,19 +42,19 @@ async def test_one_click_on_the_spike_names_its_fault(host: WindowHost, program:
     header = host.window.panels.header
     window.resize(1_280, 800)
     await host.start_demo()
-    await until(lambda: window.view.periods and not drawn(charts).is_loading and samples(charts))
+    await until(lambda: window.view.periods and not ensure_drawn(charts).is_loading and samples(charts))
     peak_ms, peak_s = max((value, at_s) for at_s, _line, value in samples(charts))
     spike = sorted({at_s for at_s, _line, value in samples(charts) if value > peak_ms / 2})
     click_time(window, peak_s)
-    await arrived(window)
+    await wait_for_selection(window)
     # A percentile lags, so its peak can be reported just after the fault.
     assert "Replication was slow" in f"{header.headline.text} {header.headline.sentence}"
     click_time(window, spike[len(spike) // 2])
-    await arrived(window)
+    await wait_for_selection(window)
     assert header.headline.text.startswith("Replication was slow")
     for at_s in spike:
         charts.pin_at(round(at_s * NS))
-        await arrived(window)
+        await wait_for_selection(window)
         assert "healthy" not in header.headline.text.lower(), at_s - spike[0]
     click(header.pause)
     assert header.headline.text == "Healthy"
@@ -66,7 +66,7 @@ async def test_graphs_stay_full_and_keep_the_faults_for_a_minute(host: WindowHos
     view = host.window.view
     charts = host.window.panels.charts
     await host.start_demo()
-    await until(lambda: not drawn(charts).is_loading and samples(charts))
+    await until(lambda: not ensure_drawn(charts).is_loading and samples(charts))
     first_s, _last_s = charts.data_range_s
     assert charts.scale.since_ns / NS >= first_s
 

@@ -30,7 +30,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.qt.app import Start, export
-from tests.support.qt.user import answer, choose, choose_in, click, fill, opened, scroll_and_click
+from tests.support.qt.user import answer, choose, choose_in, click, fill, scroll_and_click, wait_for_child
 from tests.support.spec_server import PASSWORD, USERNAME, SpecServer, spec_server
 from tests.support.trust import pem_file, server_tls
 from tests.support.waiting import until
@@ -119,7 +119,7 @@ def shows_leader(window: MainWindow) -> bool:
 async def edit(window: MainWindow) -> ConnectDialog:
     await until(lambda: window.view.live)
     choose(window, "Cluster", "Edit connection")
-    dialog = await opened(window, ConnectDialog)
+    dialog = await wait_for_child(window, ConnectDialog)
     if not dialog.form.more.isChecked():
         scroll_and_click(dialog.form.more)
     return dialog
@@ -285,11 +285,11 @@ async def test_new_host_gets_the_stored_password_only_after_approval(
     async with start() as window:
         await until(window.panels.header.edit.isVisible)
         click(window.panels.header.edit)
-        dialog = await opened(window, ConnectDialog)
+        dialog = await wait_for_child(window, ConnectDialog)
         enter(dialog.form, address=site.server.url)
         for button in (dialog.test.button, dialog.accept_button):
             click(button)
-            box = await opened(dialog, QMessageBox)
+            box = await wait_for_child(dialog, QMessageBox)
             assert box.text().startswith("Send the stored password to 127.0.0.1?\n\n127.0.0.1: new host, TLS with")
             answer(dialog, "Cancel")
             assert dialog.test.check is None
@@ -352,13 +352,13 @@ async def test_edited_file_needs_approval_once(start: Start, last: SessionFile, 
     leave_open(site.cluster, last)
 
     async with start() as window:
-        await opened(window, QMessageBox)
+        await wait_for_child(window, QMessageBox)
         answer(window, "Cancel")
         await until(lambda: "Approval needed" in " ".join(window.panels.header.headline))
         assert not site.server.sockets
 
         click(window.panels.header.reconnect)
-        await opened(window, QMessageBox)
+        await wait_for_child(window, QMessageBox)
         answer(window, "Send")
         await until(lambda: shows_leader(window))
 
@@ -375,7 +375,7 @@ async def test_second_launch_asks_for_new_host(
     monitor = monitor_of(host.window)
 
     await _open_forwarded_cluster(SourceOptions(name=f"{site.server.url},https://localhost:1"), program, host)
-    await opened(host.window, QMessageBox)
+    await wait_for_child(host.window, QMessageBox)
     answer(host.window, button)
     await until(host.window.start_page.connect_.isEnabled)
 
@@ -519,7 +519,7 @@ async def test_fix_typo_change_password_and_replace_nodes(
     first, second, third = (server.url for server in members)
     async with start() as window:
         click(window.start_page.connect_)
-        dialog = await opened(window, ConnectDialog)
+        dialog = await wait_for_child(window, ConnectDialog)
         enter(dialog.form, address=f"{first} {second} 127.0.0.1:1", username=USERNAME, password=PASSWORD, name="shop")
         click(dialog.accept_button)
         await until(lambda: dialog.accept_button.text() == "Connect anyway")

@@ -18,8 +18,8 @@ from helios_desktop.qt.status.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.support.qt.app import plain, timeline
-from tests.support.qt.user import click, fill, opened
+from tests.support.qt.app import collapse_whitespace, timeline_text
+from tests.support.qt.user import click, fill, wait_for_child
 from tests.support.spec_server import EXAMPLES, PASSWORD, USERNAME, SpecServer, message_text, spec_server
 from tests.support.waiting import until
 
@@ -58,7 +58,7 @@ async def test_disconnected_time_counts_from_disconnect(host: WindowHost, server
     state = monitor.state
     ended_ns = monitor.state.gaps[0].since_ns
     problem = ProblemTracker().update(state.observers.values(), ended_ns)
-    assert plain(headline_of(state, state.health, problem, ended_ns + 3 * NS).duration) == "for 3 s"
+    assert collapse_whitespace(headline_of(state, state.health, problem, ended_ns + 3 * NS).duration) == "for 3 s"
     assert says(host, "It is unknown whether writes work.")()
 
 
@@ -70,7 +70,7 @@ async def test_election_during_a_gap_happened_by_the_reconnect(
     server.status |= {"state": "Follower", "leader": "node2", "term": 6}
     server.is_running = True
     monitor.reconnect_now()
-    await until(lambda: "node2 became leader, term 6 (by this time)" in timeline(host.window))
+    await until(lambda: "node2 became leader, term 6 (by this time)" in timeline_text(host.window))
 
 
 @pytest.mark.slow
@@ -103,7 +103,7 @@ async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: Spec
     window = host.window
     banner = host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
-    await until(lambda: "Failed to retrieve" in timeline(window) and banner.add.isVisible())
+    await until(lambda: "Failed to retrieve" in timeline_text(window) and banner.add.isVisible())
     journal = monitor.recording_path
     async with spec_server() as second:
         second.status |= {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}
@@ -111,7 +111,7 @@ async def test_adding_a_gateway_keeps_the_history(host: WindowHost, server: Spec
         click(banner.add)
         await until(says(host, "The state of node3 is unknown"))
         assert [(cluster.monitor or monitor).recording_path for cluster in host.opened] == [journal]
-        await until(lambda: "Failed to retrieve" in timeline(window))
+        await until(lambda: "Failed to retrieve" in timeline_text(window))
 
 
 @pytest.mark.slow
@@ -161,7 +161,7 @@ async def test_server_without_authentication_works(
 
 async def test_server_that_requires_a_login_opens_the_dialog(host: WindowHost, server: SpecServer) -> None:
     await connect(host, server, Credentials())
-    dialog = await opened(host.window, ConnectDialog)
+    dialog = await wait_for_child(host.window, ConnectDialog)
     click(dialog.accept_button)
     await until(lambda: dialog.test.summary.title == "Login required")
     dialog.reject()
@@ -173,8 +173,8 @@ async def test_frames_with_json_lines_or_multiline_json(host: WindowHost, server
     first, second = (message_text("error", {"error": text}) for text in ("first", "second"))
     await server.send(f"{first}\r\n{second}\n")
     await server.send(message_text("error", {"error": "third"}, indent=2))
-    await until(lambda: "third" in timeline(host.window))
-    assert [text in timeline(host.window) for text in ("first", "second")] == [True, True]
+    await until(lambda: "third" in timeline_text(host.window))
+    assert [text in timeline_text(host.window) for text in ("first", "second")] == [True, True]
     assert not monitor.state.not_understood_text
 
 
@@ -184,7 +184,7 @@ async def test_top_bar_counts_unrecognized_messages(host: WindowHost, server: Sp
     await server.push("rebalance", {})
     await server.push("custom_metrics", EXAMPLES["custom_metrics"] | {"odd": {"type": "gauge", "value": "high"}})
     await until(lambda: any(observer.skipped == "data.metrics.odd" for observer in monitor.state.observers.values()))
-    await until(lambda: "2 messages not understood" in plain(host.window.panels.header.live.toolTip()))
+    await until(lambda: "2 messages not understood" in collapse_whitespace(host.window.panels.header.live.toolTip()))
 
 
 @pytest.mark.slow
@@ -197,22 +197,26 @@ async def test_different_members_notice_starts_new_history(
     window = host.window
     banner = host.window.panels.banner
     await server.push("error", EXAMPLES["error"])
-    await until(lambda: "Failed to retrieve" in timeline(window))
+    await until(lambda: "Failed to retrieve" in timeline_text(window))
     journal = monitor.recording_path
     server.status |= {"node_id": "stage1", "leader": "stage1", "peers": ["stage2", "stage3"]}
     await server.push("status", server.status)
-    await until(lambda: plain(banner.text).startswith("This may be another cluster: it has stage1, stage2 and stage3"))
+    await until(
+        lambda: collapse_whitespace(banner.text).startswith(
+            "This may be another cluster: it has stage1, stage2 and stage3"
+        )
+    )
     assert [cluster.monitor for cluster in host.opened] == [monitor]
     click(banner.save_as_new)
-    dialog = await opened(window, ConnectDialog)
+    dialog = await wait_for_child(window, ConnectDialog)
     fill(dialog.form.name, "stage")
     fill(dialog.form.password, PASSWORD)
     dialog.form.keep.setChecked(keeps_password)
     click(dialog.accept_button)
-    await until(lambda: window.view.live not in (None, monitor) and "Recording started" in timeline(window))
+    await until(lambda: window.view.live not in (None, monitor) and "Recording started" in timeline_text(window))
     await until(says(host, "stage1 is leader in term 5"))
     assert [(cluster.monitor or monitor).recording_path == journal for cluster in host.opened] == [False]
-    assert "Failed to retrieve" not in timeline(window)
+    assert "Failed to retrieve" not in timeline_text(window)
 
 
 @pytest.mark.slow

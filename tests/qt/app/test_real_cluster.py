@@ -19,7 +19,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_system.compat import IS_WINDOWS
 from tests.support.example_cluster import Example, running_example
-from tests.support.qt.app import export, plain, timeline
+from tests.support.qt.app import collapse_whitespace, export, timeline_text
 from tests.support.waiting import until
 
 STATUS_S = 5
@@ -41,7 +41,7 @@ async def test_window_matches_client_during_node_failures(host: WindowHost, exam
     await host.connect(ClusterConfig("real", parse_addresses(addresses), Credentials("admin", "admin123")))
 
     async def until_shown(*texts: str) -> None:
-        await until(lambda: all(text in plain(" ".join(window.panels.header.headline)) for text in texts))
+        await until(lambda: all(text in collapse_whitespace(" ".join(window.panels.header.headline)) for text in texts))
 
     def nodes(state: str) -> list[str]:
         return sorted(node for node, widget in window.panels.nodes.cards.items() if widget.card.state.startswith(state))
@@ -64,7 +64,7 @@ async def test_window_matches_client_during_node_failures(host: WindowHost, exam
     await until(lambda: len(example.recoveries_s) > recoveries)
     await until_shown(f"{leader} is not responding", "Writes work")
     await until(lambda: nodes("Not responding") == [leader] and nodes("Leader"))
-    await until(lambda: re.search(rf"(?!{leader})node\d (became leader|took over)", timeline(window)))
+    await until(lambda: re.search(rf"(?!{leader})node\d (became leader|took over)", timeline_text(window)))
     example.start_again()
 
     *majority, _survivor = await healthy()
@@ -77,7 +77,7 @@ async def test_window_matches_client_during_node_failures(host: WindowHost, exam
     started_s = time.time()
     example.start_again()
     await healthy()
-    await until(lambda: "Writes were stopped" in timeline(window))
+    await until(lambda: "Writes were stopped" in timeline_text(window))
 
     rows = list(csv.DictReader((await export(window, Format.CSV, tmp_path / "timeline.csv")).splitlines()))
     # PySyncObj can take 15 s to connect its nodes, so a node that was never killed may be partitioned.

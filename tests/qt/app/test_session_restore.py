@@ -14,7 +14,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.cluster_manager import ClusterManager
 from helios_desktop.qt.app.session_restore import MAX_ATTEMPTS, LastCluster, LastSession, SessionFile, SessionRestore
-from tests.support.qt.app import program_in
+from tests.support.qt.app import make_cluster_manager
 from tests.support.waiting import until
 
 PROD = SavedCluster(id="prod", name="prod-eu", addresses=("http://127.0.0.1:9",), username="ops")
@@ -37,7 +37,7 @@ class Home:
     @asynccontextmanager
     async def run(self, *, restores: bool = True) -> AsyncIterator[tuple[ClusterManager, SessionRestore]]:
         """Start the program without a window, and stop it as closing the window does."""
-        program = program_in(self.folder, self.secrets)
+        program = make_cluster_manager(self.folder, self.secrets)
         session = SessionRestore(program, self.file)
         running = asyncio.create_task(session.run(self.messages.append, restores=restores))
         try:

@@ -17,7 +17,7 @@ from helios_desktop.qt.app.startup import StartOptions, _resolve_cluster
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.password_dialog import PasswordDialog
-from tests.support.qt.user import choose_action, click, opened
+from tests.support.qt.user import choose_action, click, wait_for_child
 from tests.support.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -54,7 +54,7 @@ async def test_a_requested_cluster_is_shown_and_the_other_stays_open(host: Windo
 
 async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, program: ClusterManager) -> None:
     await open_forwarded_request(request_for("b"), program, host)
-    dialog = await opened(host.window, ConnectDialog)
+    dialog = await wait_for_child(host.window, ConnectDialog)
     dialog.reject()
     assert not program.fleet.opened
 
@@ -103,7 +103,7 @@ def test_a_request_is_decoded_unchanged() -> None:
 async def test_first_launch_prompts_for_missing_password(host: WindowHost, program: ClusterManager) -> None:
     source = ResolvedSource(SourceOptions(name="b"))
     resolving = asyncio.create_task(_resolve_cluster(StartOptions(request_for("b"), source.resolve, None, None), host))
-    dialog = await opened(host.window, PasswordDialog)
+    dialog = await wait_for_child(host.window, PasswordDialog)
     dialog.secret.setText("typed")
     click(dialog.accept_button)
     await host.connect(await resolving)

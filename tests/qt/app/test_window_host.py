@@ -23,7 +23,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.start_page_rows import recent_recordings
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
-from tests.support.qt.steps import arrived
+from tests.support.qt.steps import wait_for_selection
 from tests.support.qt.user import choose_action, click, press
 from tests.support.waiting import until
 
@@ -116,7 +116,7 @@ async def test_full_range_is_restored_after_incident(host: WindowHost, tmp_path:
     window.show()
     await host.open_recording(tmp_path / "slow.helios")
     window.view.navigator.open_incident(incident)
-    await arrived(window)
+    await wait_for_selection(window)
     assert window.view.incident == incident
     await until(lambda: (row := window.panels.timeline.rows.current) is not None and row.incident is not None)
     press(window, "Esc")

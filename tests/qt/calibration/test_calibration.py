@@ -27,9 +27,9 @@ from tests.qt.calibration.signals import LENGTH_S, NODES, PLANS, Plan, entries
 from tests.support.examples import examples
 from tests.support.fakes import NS, START_S, FakeCluster, FakeHost, show
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn, place, tip
-from tests.support.qt.steps import arrived, loaded
-from tests.support.recordings import begin, written
+from tests.support.qt.graphs import ensure_drawn, hover_tooltip, pixel_at_time
+from tests.support.qt.steps import wait_for_selection, wait_for_timeline
+from tests.support.recordings import start_recorded_cluster, wait_until_written
 from tests.support.reports import report
 from tests.support.waiting import until
 from tests.support.window import main_window
@@ -85,10 +85,10 @@ def deliver(fake: FakeCluster, log: Log, until_s: int) -> None:
 
 async def settled(window: MainWindow) -> None:
     charts = window.panels.charts
-    await loaded(window)
+    await wait_for_timeline(window)
     await until(lambda: charts._loader.first_ns)
     charts.redraw()
-    await until(lambda: not drawn(charts).is_loading)
+    await until(lambda: not ensure_drawn(charts).is_loading)
     assert tuple(graph.definition.key for graph in charts.graphs) == GRAPHS
 
 
@@ -134,7 +134,7 @@ def check_legends(window: MainWindow, log: Log, at_s: float, end_s: float) -> No
 def check_pointer(window: MainWindow, log: Log, at_s: float) -> None:
     charts = window.panels.charts
     for graph, plot in zip(GRAPHS, charts.drawn, strict=True):
-        tooltip = tip(charts, place(charts, START_S + at_s, round(plot.area.center().y())))
+        tooltip = hover_tooltip(charts, pixel_at_time(charts, START_S + at_s, round(plot.area.center().y())))
         shown_values = {match[1]: number(tooltip[match.end() :]) for match in re.finditer(r"(mean|node\d): ", tooltip)}
         pointed_s = ((charts.pointed_ns or 0) - START_S * NS) / NS
         assert abs(pointed_s - at_s) <= 5 * charts.scale.span_ns / NS / charts.scale.width_px
@@ -174,7 +174,7 @@ def check_report(journal: Path, log: Log) -> None:
 async def calibrate(app: QApplication, folder: Path, plan: Plan, times_s: Sequence[int]) -> None:
     """Compare all numbers at these times: live, when the time is selected later, and in the reopened file."""
     log = entries(plan)
-    fake = await begin(folder / "signals.journal")
+    fake = await start_recorded_cluster(folder / "signals.journal")
     settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
 
     async def check(at_s: float, end_s: float) -> None:
@@ -189,7 +189,7 @@ async def calibrate(app: QApplication, folder: Path, plan: Plan, times_s: Sequen
         for at_s in times_s:
             check_pointer(window, log, at_s)
             window.view.navigator.select_time((START_S + at_s) * NS)
-            await arrived(window)
+            await wait_for_selection(window)
             await check(at_s, LENGTH_S)
 
     try:
@@ -197,13 +197,13 @@ async def calibrate(app: QApplication, folder: Path, plan: Plan, times_s: Sequen
             window.resize(1440, 1200)
             window.show()
             deliver(fake, log, 1)
-            await written(fake)
+            await wait_until_written(fake)
             window.panels.charts.selection.show(GRAPHS)
             show(window.view, fake.monitor)
             user.point(window.panels.header.cluster)
             for at_s in (*sorted(times_s), LENGTH_S):
                 deliver(fake, log, at_s)
-                journal = await written(fake)
+                journal = await wait_until_written(fake)
                 await check(at_s, at_s)
             await check_past()
             show(window.view, None)

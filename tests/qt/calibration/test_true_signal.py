@@ -16,9 +16,9 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import format_timestamp
 from tests.support.fakes import NS, START_S, FakeCluster, FakeHost, show
-from tests.support.qt.graphs import drawn
-from tests.support.qt.steps import loaded
-from tests.support.recordings import begin, written
+from tests.support.qt.graphs import ensure_drawn
+from tests.support.qt.steps import wait_for_timeline
+from tests.support.recordings import start_recorded_cluster, wait_until_written
 from tests.support.waiting import until
 from tests.support.window import main_window
 
@@ -101,10 +101,10 @@ def deliver(fake: FakeCluster, server: Server) -> None:
 
 async def check(window: MainWindow, tolerance: float) -> None:
     charts = window.panels.charts
-    await loaded(window)
+    await wait_for_timeline(window)
     await until(lambda: charts._loader.first_ns)
     charts.redraw()
-    await until(lambda: not drawn(charts).is_loading)
+    await until(lambda: not ensure_drawn(charts).is_loading)
     commits, requests, errors, queue = charts.graphs
 
     for graph in (commits, requests):
@@ -136,11 +136,11 @@ SERVERS: Final = {
 @pytest.mark.parametrize("server", SERVERS.values(), ids=list(SERVERS))
 async def test_rates_and_baselines_match_signal(qapp: QApplication, tmp_path: Path, server: Server) -> None:
     tolerance = 0.25 if server.clock is whole_seconds else 0.05
-    fake = await begin(tmp_path / "signals.journal")
+    fake = await start_recorded_cluster(tmp_path / "signals.journal")
     settings = QSettings(str(tmp_path / "window.ini"), QSettings.Format.IniFormat)
     try:
         deliver(fake, server)
-        journal = await written(fake)
+        journal = await wait_until_written(fake)
         async with main_window(FakeHost(tmp_path), qapp, settings) as window:
             window.resize(1440, 1200)
             window.show()

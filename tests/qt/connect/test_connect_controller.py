@@ -10,7 +10,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.navigator import Navigator
 from helios_system.tasks import Tasks
 from tests.support.fakes import FakeHost
-from tests.support.qt.user import opened
+from tests.support.qt.user import wait_for_child
 from tests.support.waiting import until
 
 
@@ -38,7 +38,7 @@ async def test_keyring_unlocks_after_dialog_closes(
     )
 
     controller.ask()
-    await opened(window, ConnectDialog)
+    await wait_for_child(window, ConnectDialog)
     window.findChildren(ConnectDialog)[0].reject()
     await until(lambda: not window.findChildren(ConnectDialog))
     is_unlocked.set()

@@ -9,11 +9,11 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.style.theme import DARK
-from tests.qt.graphs.sheet import filled, row
+from tests.qt.graphs.pixels import filled, row
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import NBSP, drawn, fault_row, legend, place, run
-from tests.support.recordings import written
+from tests.support.qt.graphs import NBSP, ensure_drawn, fault_row, legend, pixel_at_time, run
+from tests.support.recordings import wait_until_written
 
 
 def at(second: int) -> int:
@@ -21,12 +21,12 @@ def at(second: int) -> int:
 
 
 def visible_seconds(panel: GraphsPanel) -> list[int]:
-    return [round(at_ns / NS - START_S) for at_ns in drawn(panel).visible_ns()]
+    return [round(at_ns / NS - START_S) for at_ns in ensure_drawn(panel).visible_ns()]
 
 
 def settle(panel: GraphsPanel) -> None:
     """Draw twice, because the first frame can change the width of the gutter."""
-    drawn(drawn(panel))
+    ensure_drawn(ensure_drawn(panel))
 
 
 @pytest.mark.slow
@@ -84,13 +84,13 @@ def test_accessible_text_ignores_live_updates(panel: GraphsPanel, live: FakeClus
     for p99_ms in (4, 8):
         run(live, 10, p99_ms)
         panel.redraw()
-        assert f"p99 4{NBSP}ms" in drawn(panel).accessibleDescription()
+        assert f"p99 4{NBSP}ms" in ensure_drawn(panel).accessibleDescription()
 
     panel.view.navigator.select_time(at(18))
-    assert f"p99 8{NBSP}ms" in drawn(panel).accessibleDescription()
+    assert f"p99 8{NBSP}ms" in ensure_drawn(panel).accessibleDescription()
 
     panel.view.navigator.select_time(at(8))
-    assert f"p99 4{NBSP}ms" in drawn(panel).accessibleDescription()
+    assert f"p99 4{NBSP}ms" in ensure_drawn(panel).accessibleDescription()
 
 
 def test_legend_header_shows_time_of_values(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -113,7 +113,7 @@ def test_legend_header_shows_time_of_values(panel: GraphsPanel, live: FakeCluste
 @pytest.mark.slow
 async def test_replay_range_follows_selected_time(panel: GraphsPanel, recorded: FakeCluster) -> None:
     navigator = panel.view.navigator
-    show(panel.view, await open_replay(await written(recorded), recorded.monitor.config))
+    show(panel.view, await open_replay(await wait_until_written(recorded), recorded.monitor.config))
 
     navigator.select_time(at(-5))
     assert visible_seconds(panel)[0] == 0
@@ -180,14 +180,14 @@ def test_axis_moves_only_to_reveal_selected_time(panel: GraphsPanel, live: FakeC
 
 def test_now_label_only_while_following(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
-    assert [flag.text for flag in drawn(panel).flags] == ["now"]
+    assert [flag.text for flag in ensure_drawn(panel).flags] == ["now"]
 
     panel.range.select(START_S - 30, START_S - 10)
-    assert not drawn(panel).flags
+    assert not ensure_drawn(panel).flags
 
     panel.view.navigator.select_range(None)
     panel.view.navigator.select_time(at(-20))
-    assert [flag.text for flag in drawn(panel).flags] == ["22:13:00"]
+    assert [flag.text for flag in ensure_drawn(panel).flags] == ["22:13:00"]
 
 
 def test_faults_draw_bars_and_tint_plots(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -199,11 +199,11 @@ def test_faults_draw_bars_and_tint_plots(panel: GraphsPanel, live: FakeCluster) 
 
     stops = [fault_row("stopped", since_s, since_s + 2) for since_s in (0, 10)]
     panel.show_rows((), [*stops, fault_row("slow_disk", 20, 25), fault_row("slow_disk", 30, None)])
-    image = drawn(panel).grab().toImage()
+    image = ensure_drawn(panel).grab().toImage()
     plot = panel.drawn[0]
 
     def near(*times_s: int) -> object:
-        return pytest.approx([place(panel, START_S + at_s).x() for at_s in times_s], abs=4)  # rounded corners
+        return pytest.approx([pixel_at_time(panel, START_S + at_s).x() for at_s in times_s], abs=4)  # rounded corners
 
     leader_lane, fault_lane = (row(image, number * plot.style.dimensions.lane) for number in (0, 1))
     assert filled(leader_lane, DARK.accent_fill) == near(5, 40)
@@ -211,7 +211,7 @@ def test_faults_draw_bars_and_tint_plots(panel: GraphsPanel, live: FakeCluster) 
     assert filled(fault_lane, DARK.warning_fill) == near(20, 25, 30, 40)
 
     pixels = row(image, round(plot.area.bottom()) - 9)
-    tint = pixels[place(panel, START_S + 22).x()]
+    tint = pixels[pixel_at_time(panel, START_S + 22).x()]
     assert filled(pixels, tint) == near(20, 25, 30, 40)
     assert DARK.background.red() < tint.red() < DARK.warning.red() / 3, "amber lines must stand out from the tint"
 
@@ -231,7 +231,7 @@ def test_node_lanes_default_and_toggle(
 
     panel.range.select(START_S - 900, START_S - 800)
     panel.toggle_node_lanes()
-    assert drawn(panel).node_lanes == names[lanes:]
+    assert ensure_drawn(panel).node_lanes == names[lanes:]
 
 
 @pytest.mark.slow
@@ -247,7 +247,7 @@ def test_latency_graph_is_tallest_and_shrinks_last(
 
     panel.set_heights(3, average_px)
 
-    assert [plot.area.height() for plot in drawn(panel).drawn] == expected
+    assert [plot.area.height() for plot in ensure_drawn(panel).drawn] == expected
 
 
 def test_joining_node_does_not_shorten_lanes(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -258,12 +258,12 @@ def test_joining_node_does_not_shorten_lanes(panel: GraphsPanel, live: FakeClust
 
     show(panel.view, live.monitor)
 
-    assert [(lead.leader, lead.since_ns) for lead in drawn(panel).lanes.leads] == [("node1", at(0))]
+    assert [(lead.leader, lead.since_ns) for lead in ensure_drawn(panel).lanes.leads] == [("node1", at(0))]
 
 
 def test_former_nodes_do_not_change_node_colours(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
-    current_colours = drawn(panel).drawn[0].style.colours
+    current_colours = ensure_drawn(panel).drawn[0].style.colours
     colours_with_one = panel.view.colours_with(["former2"])
     colours_with_both = panel.view.colours_with(["former1", "former2"])
 

@@ -14,9 +14,9 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn, place
-from tests.support.qt.steps import arrived
-from tests.support.recordings import go_on
+from tests.support.qt.graphs import ensure_drawn, pixel_at_time
+from tests.support.qt.steps import wait_for_selection
+from tests.support.recordings import advance_cluster
 from tests.support.waiting import until
 
 NODES = ("node1", "node2", "node3")
@@ -71,7 +71,7 @@ async def test_metrics_show_rate_until_stale(window: MainWindow, live: FakeClust
     assert row_text(window, "requests") == "requests, 540, +27 /s, add graph"
     assert row_text(window, "sessions") == "sessions, 2, on node3, add graph"
 
-    go_on(live, 60)
+    advance_cluster(live, 60)
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()
     assert row_text(window, "requests") == "requests, 540, unchanged 1 min, add graph"
@@ -186,7 +186,7 @@ async def test_graph_click_scrolls_timeline(window: MainWindow, live: FakeCluste
     scroll_bar = timeline.rows.verticalScrollBar()
     await until(lambda: scroll_bar.maximum() > 0)
 
-    user.click(charts, place(charts, early_s))
+    user.click(charts, pixel_at_time(charts, early_s))
     await until(lambda: scroll_bar.value() > scroll_bar.maximum() / 2)
 
     user.press(charts, "0")
@@ -236,7 +236,7 @@ def graph_list(panel: GraphsPanel, live: FakeCluster, qtbot: QtBot) -> GraphList
 @pytest.mark.slow
 def test_keyboard_navigation_and_row_styles(graph_list: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
     report_metrics(live, 3)
-    drawn(panel)
+    ensure_drawn(panel)
     graph_list.show()
     items = {key.title: item for key, item in graph_list.rows.items()}
     theme = panel.view.theme
@@ -260,7 +260,7 @@ def test_keyboard_navigation_and_row_styles(graph_list: GraphList, panel: Graphs
     # Return and Space both toggle the graph.
     for key, action in (Qt.Key.Key_Return, "remove"), (Qt.Key.Key_Space, "add"):
         QTest.keyClick(graph_list, key)
-        assert drawn(panel).shown.has("metric:gauge:sessions") == (action == "remove")
+        assert ensure_drawn(panel).shown.has("metric:gauge:sessions") == (action == "remove")
         assert f"Click to {action} its graph." in graph_list.currentIndex().data(Qt.ItemDataRole.ToolTipRole)
 
     # Stale values are dimmed.
@@ -282,9 +282,9 @@ def test_keyboard_navigation_and_row_styles(graph_list: GraphList, panel: Graphs
 def test_sparkline_stays_within_cell(graph_list: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
     for value in [-10] * 8 + [10] * 4:
         live.frame("node1", "custom_metrics", {"balance": {"type": "gauge", "value": value}})
-        go_on(live, 5)
+        advance_cluster(live, 5)
     panel.range.follow(60)
-    drawn(panel)
+    ensure_drawn(panel)
     graph_list.setStyleSheet("QTreeView::item { height: 40px }")
 
     graph_list.show()
@@ -300,7 +300,7 @@ def test_sparkline_stays_within_cell(graph_list: GraphList, panel: GraphsPanel, 
 def test_values_follow_selected_time(graph_list: GraphList, panel: GraphsPanel, live: FakeCluster) -> None:
     report_metrics(live, 3)
     panel.range.select(START_S, START_S + 20)
-    drawn(panel)
+    ensure_drawn(panel)
     graph_list.show()
 
     model = graph_list.model()
@@ -309,7 +309,7 @@ def test_values_follow_selected_time(graph_list: GraphList, panel: GraphsPanel, 
 
     for second, time in (5, "22:13:25"), (10, "22:13:30"):
         panel.pin_at((START_S + second) * NS)
-        drawn(panel)
+        ensure_drawn(panel)
         assert model.index(0, 0).data() == f"Custom metrics · Values at {time}"
         assert model.index(1, 2).data() == str(27 * second)
 
@@ -340,7 +340,7 @@ def test_only_graphs_with_data_are_offered(graph_list: GraphList, panel: GraphsP
 
     for cluster, titles in (single_node, ["Term"]), (live, ["Lag", "Term"]):
         show(panel.view, cluster.monitor)
-        drawn(panel)
+        ensure_drawn(panel)
         assert [graph.title for graph in graph_list.rows] == ["More graphs", *titles]
 
 
@@ -349,26 +349,26 @@ async def test_filter_and_plot_metric_without_history(window: MainWindow, record
     for backlog in (7, 900):
         table = {f"gauge_{number}": {"type": "gauge", "value": 1} for number in range(199)}
         recorded.frame("node3", "custom_metrics", table | {"backlog": {"type": "gauge", "value": backlog}})
-        go_on(recorded, 10, leader="node2", term=5, nodes=("node2", "node3"))
+        advance_cluster(recorded, 10, leader="node2", term=5, nodes=("node2", "node3"))
     window.resize(1440, 900)
     show(window.view, recorded.monitor)
-    charts = drawn(window.panels.charts)
+    charts = ensure_drawn(window.panels.charts)
     graph_list = window.panels.graph_list
 
     def texts() -> list[tuple[str, str]]:
-        drawn(charts)
+        ensure_drawn(charts)
         return [(row.title, item.text(2)) for row, item in graph_list.rows.items()]
 
     user.fill(graph_list.filter, "BACK")
     assert texts() == [("Custom metrics  ·  History for 64 of 200", ""), ("backlog", "900")]
 
     window.view.navigator.select_time(recorded.now_ns - 15 * NS)
-    await arrived(window)
+    await wait_for_selection(window)
     assert texts()[1] == ("backlog", "7")
 
     window.view.navigator.go_live()
     user.click_row(graph_list, graph_list.model().index(1, 0))
-    assert drawn(charts).graphs[-1].current == {"node3": 900}
+    assert ensure_drawn(charts).graphs[-1].current == {"node3": 900}
 
 
 @pytest.mark.slow
@@ -393,7 +393,7 @@ async def test_adding_graphs_moves_no_row(window: MainWindow, size: tuple[int, i
 async def test_stale_rate_shows_age(window: MainWindow, live: FakeCluster) -> None:
     for total, quiet_s in (2, 40), (62, 25):
         live.frame("node1", "custom_metrics", {"errors": {"type": "counter", "value": total}})
-        go_on(live, quiet_s)
+        advance_cluster(live, quiet_s)
 
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()

@@ -19,7 +19,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT, Theme
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 from tests.core.timeline.periods import fault
-from tests.qt.graphs.sheet import NAMES, STYLE, WIDTH, Text, column, filled, painted, row
+from tests.qt.graphs.pixels import NAMES, STYLE, WIDTH, Text, column, filled, painted, row
 from tests.qt.style.contrast import contrast
 from tests.support.fakes import FakeCluster
 

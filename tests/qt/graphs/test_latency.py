@@ -12,8 +12,8 @@ from helios_protocol.topics import ALL_TOPICS, Topic
 from helios_system.tasks import Tasks
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn, graph, latency_report, legend, run, samples
-from tests.support.recordings import go_on
+from tests.support.qt.graphs import ensure_drawn, graph, latency_report, legend, run, samples
+from tests.support.recordings import advance_cluster
 
 
 def entries(menu: QComboBox) -> list[str]:
@@ -24,11 +24,11 @@ def entries(menu: QComboBox) -> list[str]:
 @pytest.mark.slow
 def test_menu_entries_and_keyboard_selection(panel: GraphsPanel, live: FakeCluster) -> None:
     show(panel.view, live.monitor)
-    assert drawn(panel).labels.rpc_menu.isHidden()
+    assert ensure_drawn(panel).labels.rpc_menu.isHidden()
 
     run(live, 5)
     panel.redraw()
-    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries"]
+    assert entries(ensure_drawn(panel).labels.rpc_menu) == ["append_entries"]
     assert entries(panel.labels.statistic_menu)[:4] == ["p99", "p50 and p99", "p90", "p50"]
 
     panel.setFocus()
@@ -40,7 +40,7 @@ def test_menu_entries_and_keyboard_selection(panel: GraphsPanel, live: FakeClust
         live.now_s += 1
         latency_report(live, p99_ms, "request_vote")
     panel.redraw()
-    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
+    assert entries(ensure_drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
 
     user.press(panel, "Up, Shift+Tab, Down")
     assert graph(panel).definition.title == "request_vote p99"
@@ -57,7 +57,7 @@ def test_menus_fit_above_plot_with_large_font(
     show(panel.view, live.monitor)
     panel.set_heights(1, 90)
 
-    rpc_rect = drawn(panel).labels.rpc_menu.geometry()
+    rpc_rect = ensure_drawn(panel).labels.rpc_menu.geometry()
     statistic_rect = panel.labels.statistic_menu.geometry()
     assert rpc_rect.right() < statistic_rect.left()
     assert panel.labels.title_of(graph(panel)).geometry().bottom() < panel.drawn[0].area.top()
@@ -68,18 +68,18 @@ def test_menus_fit_above_plot_with_large_font(
     assert choices.minimumWidth() > choices.sizeHintForColumn(0)
 
     user.press(choices, "Down, Return")
-    assert drawn(panel).selection.statistic == "p50 and p99"
+    assert ensure_drawn(panel).selection.statistic == "p50 and p99"
 
 
 def test_unreported_percentiles_are_not_offered(panel: GraphsPanel, live: FakeCluster) -> None:
     panel.choose_latency("install_snapshot", "p99")  # as if chosen for another cluster
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
     for _second in range(3):
-        go_on(live, 1)
+        advance_cluster(live, 1)
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats, "request_vote": stats}})
 
     show(panel.view, live.monitor)
-    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
+    assert entries(ensure_drawn(panel).labels.rpc_menu) == ["append_entries", "request_vote"]
     assert entries(panel.labels.statistic_menu) == ["avg, min, max", "avg", "min", "max"]
 
     panel.labels.statistic_menu.setFocus()
@@ -91,12 +91,12 @@ def test_unreported_percentiles_are_not_offered(panel: GraphsPanel, live: FakeCl
 def test_aggregate_is_separate_from_append_entries(panel: GraphsPanel, live: FakeCluster) -> None:
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10}
     peers = {"node2": {"peer_id": "node2", "aggregated": stats | {"p99_value_ms": 7}}}
-    go_on(live, 1)
+    advance_cluster(live, 1)
     live.frame("node1", "latency", {"aggregated": {"": stats, "append_entries": stats}, "peers": peers})
 
     show(panel.view, live.monitor)
 
-    assert entries(drawn(panel).labels.rpc_menu) == ["all RPCs", "append_entries", ""]
+    assert entries(ensure_drawn(panel).labels.rpc_menu) == ["all RPCs", "append_entries", ""]
 
     for rpc, current in ("all RPCs", {"node2": 7}), ("append_entries", {"avg": 2.5, "min": 1, "max": 10}):
         panel.choose_latency(rpc, "p99")
@@ -110,16 +110,16 @@ def test_default_rpc_has_most_visible_samples(panel: GraphsPanel, live: FakeClus
     stats = {"count": 9, "avg_value_ms": 2.5, "min_value_ms": 1, "max_value_ms": 10, "p99_value_ms": 7}
     run(live, 30)
     for _second in range(3):
-        go_on(live, 5)
+        advance_cluster(live, 5)
         live.frame("node1", "latency", {"aggregated": {}, "peers": {"node2": {"aggregated": stats}}})
     show(panel.view, live.monitor)
-    assert drawn(panel).labels.rpc_menu.currentText() == "append_entries"
+    assert ensure_drawn(panel).labels.rpc_menu.currentText() == "append_entries"
 
     panel.zoom_to(live.now_ns - 12 * NS, live.now_ns)
-    assert drawn(panel).labels.rpc_menu.currentText() == "all RPCs"
+    assert ensure_drawn(panel).labels.rpc_menu.currentText() == "all RPCs"
 
     panel.choose_latency("append_entries", "p99")
-    assert drawn(panel).labels.rpc_menu.currentText() == "append_entries"
+    assert ensure_drawn(panel).labels.rpc_menu.currentText() == "append_entries"
 
 
 def test_past_aggregate_keeps_its_name(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -129,7 +129,7 @@ def test_past_aggregate_keeps_its_name(panel: GraphsPanel, live: FakeCluster) ->
 
     show(panel.view, live.monitor)
 
-    assert entries(drawn(panel).labels.rpc_menu) == ["append_entries", "all RPCs"]
+    assert entries(ensure_drawn(panel).labels.rpc_menu) == ["append_entries", "all RPCs"]
 
     for rpc, peak in ("append_entries", 4), ("all RPCs", 700):
         panel.choose_latency(rpc, "p99")
@@ -139,7 +139,7 @@ def test_past_aggregate_keeps_its_name(panel: GraphsPanel, live: FakeCluster) ->
 @pytest.mark.slow
 def test_cumulative_statistics_are_labelled(panel: GraphsPanel, live: FakeCluster) -> None:
     for count in range(1, 9):
-        go_on(live, 1)
+        advance_cluster(live, 1)
         stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 10}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
     show(panel.view, live.monitor)
@@ -166,7 +166,7 @@ def test_legacy_latency_keys_are_migrated(view: ViewContext, settings: QSettings
 def test_cumulative_extremes_plotted_on_click(panel: GraphsPanel, live: FakeCluster) -> None:
     """The minimum and maximum since start appear only in the legend until they are clicked."""
     for count in range(1, 9):
-        go_on(live, 1)
+        advance_cluster(live, 1)
         stats = {"count": 100 * count, "avg_value_ms": 2.5001, "min_value_ms": 1, "max_value_ms": 900}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
 
@@ -191,7 +191,7 @@ def test_cumulative_extremes_plotted_on_click(panel: GraphsPanel, live: FakeClus
 @pytest.mark.slow
 def test_each_leader_has_own_legend_rows(panel: GraphsPanel, live: FakeCluster) -> None:
     for leader, term, avg_ms in [("node1", 4, 40)] * 4 + [("node2", 5, 2)] * 3 + [("node1", 6, 7)]:
-        go_on(live, 5, leader=leader, term=term)
+        advance_cluster(live, 5, leader=leader, term=term)
         stats = {"count": 9, "avg_value_ms": avg_ms, "min_value_ms": 1, "max_value_ms": 2 * avg_ms}
         live.frame(leader, "latency", {"aggregated": {"append_entries": stats}})
     show(panel.view, live.monitor)
@@ -213,7 +213,7 @@ def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: Fak
     def lead(leader: str, term: int) -> None:
         stats = {"count": 9, "avg_value_ms": term, "min_value_ms": 1, "max_value_ms": 20}
         for _message in range(3):
-            go_on(live, 3, leader=leader, term=term)
+            advance_cluster(live, 3, leader=leader, term=term)
             live.frame(leader, "latency", {"aggregated": {"append_entries": stats}})
 
     lead("node1", 4)
@@ -233,7 +233,7 @@ def test_isolated_statistic_survives_leader_change(panel: GraphsPanel, live: Fak
 def test_legend_stays_after_unsubscribing(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 5)
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.LATENCY})
-    go_on(live, 5)
+    advance_cluster(live, 5)
     show(panel.view, live.monitor)
 
     assert graph(panel).is_off
@@ -248,7 +248,7 @@ def test_long_range_keeps_values_current(panel: GraphsPanel, live: FakeCluster, 
     run(live, 35, p99_ms=4)
     show(panel.view, live.monitor)
     panel.range.follow(24 * 3_600)
-    sample_count = len(samples(drawn(panel)))
+    sample_count = len(samples(ensure_drawn(panel)))
 
     run(live, 5, p99_ms=p99_ms)
     panel.refresh()
@@ -261,7 +261,7 @@ def test_long_range_plots_spike_between_refreshes(panel: GraphsPanel, live: Fake
     run(live, 70, p99_ms=4)
     show(panel.view, live.monitor)
     panel.range.follow(24 * 3_600)
-    drawn(panel)
+    ensure_drawn(panel)
 
     run(live, 5, p99_ms=90)
     run(live, 5, p99_ms=4)

@@ -7,8 +7,8 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn, fault_row, graph, legend, place, run, tip
-from tests.support.recordings import go_on
+from tests.support.qt.graphs import ensure_drawn, fault_row, graph, hover_tooltip, legend, pixel_at_time, run
+from tests.support.recordings import advance_cluster
 
 
 @pytest.fixture
@@ -39,7 +39,7 @@ def test_legend_shows_latest_usual_and_peak(panel: GraphsPanel) -> None:
 @pytest.mark.slow
 @pytest.mark.usefixtures("spike")
 def test_click_or_enter_toggles_line_isolation(panel: GraphsPanel) -> None:
-    table = drawn(panel).labels.tables[0]
+    table = ensure_drawn(panel).labels.tables[0]
 
     user.click_row(table, table.model().index(2, 0))
     assert [line.line.name for line in graph(panel).lines] == ["node3"]
@@ -53,7 +53,7 @@ def test_overflow_shows_count_and_highest_line(panel: GraphsPanel, live: FakeClu
     user.point(panel)  # a table under the cursor does not auto-scroll
     names = [f"node{number}" for number in range(2, 12)]
     for _second in range(3):
-        go_on(live, 1)
+        advance_cluster(live, 1)
         base_stats = {"count": 9, "avg_value_ms": 1, "min_value_ms": 1, "max_value_ms": 99, "p50_value_ms": 1}
         stats = {
             name: base_stats | {"p90_value_ms": 1, "p99_value_ms": 90 if name == "node11" else 2} for name in names
@@ -74,7 +74,7 @@ def test_overflow_shows_count_and_highest_line(panel: GraphsPanel, live: FakeClu
 @pytest.mark.slow
 @pytest.mark.usefixtures("spike")
 def test_click_pins_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> None:
-    user.click(panel, place(panel, START_S + 35.3))
+    user.click(panel, pixel_at_time(panel, START_S + 35.3))
     user.point(panel.labels.tables[0])
     run(live, 5)
     panel.refresh()
@@ -90,8 +90,8 @@ def test_click_pins_time_until_escape(panel: GraphsPanel, live: FakeCluster) -> 
 def test_note_has_marker_and_tooltip(panel: GraphsPanel) -> None:
     panel.show_rows([Note(1, (START_S + 20) * NS, None, None, "switch replaced", 0)], ())
 
-    assert [marker.is_note for marker in drawn(panel).drawn[0].style.markers] == [True]
-    assert tip(panel, place(panel, START_S + 20)).startswith("switch replaced")
+    assert [marker.is_note for marker in ensure_drawn(panel).drawn[0].style.markers] == [True]
+    assert hover_tooltip(panel, pixel_at_time(panel, START_S + 20)).startswith("switch replaced")
 
 
 def test_usual_value_excludes_long_fault(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -99,7 +99,7 @@ def test_usual_value_excludes_long_fault(panel: GraphsPanel, live: FakeCluster) 
     run(live, 20, 400)
     show(panel.view, live.monitor)
 
-    drawn(drawn(panel)).show_rows((), [fault_row("slow_disk", 11, None)])
+    ensure_drawn(ensure_drawn(panel)).show_rows((), [fault_row("slow_disk", 11, None)])
 
     assert legend(panel)[2] == ["node2", "400 ms", "4 ms", "400 ms"]
 
@@ -109,20 +109,20 @@ def test_past_values_shown_after_unsubscribing(panel: GraphsPanel, live: FakeClu
     run(live, 10)
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, ALL_TOPICS - {Topic.LATENCY})
-    go_on(live, 10)
+    advance_cluster(live, 10)
     show(panel.view, live.monitor)
 
-    table = drawn(panel).labels.tables[0]
+    table = ensure_drawn(panel).labels.tables[0]
     button = panel.labels.title_of(graph(panel)).turn_on
     assert table.isVisible()
     assert button.isVisible() is True
 
     # Select a time at which the topic was still on.
-    user.click(panel, place(panel, START_S + 5))
+    user.click(panel, pixel_at_time(panel, START_S + 5))
     assert legend(panel)[2][:2] == ["node2", "4 ms"]
     assert table.isVisible() is True
     assert button.isVisible() is False
-    assert tip(panel, place(panel, START_S + 18)) == "Turned off"
+    assert hover_tooltip(panel, pixel_at_time(panel, START_S + 18)) == "Turned off"
 
 
 @pytest.mark.slow
@@ -135,22 +135,22 @@ def test_legend_widens_if_space_allows(
 ) -> None:
     stats = {"count": 9, "avg_value_ms": 2, "min_value_ms": 1, "max_value_ms": 9, "p99_value_ms": 4.44}
     for _second in range(5):
-        go_on(live, 1)
+        advance_cluster(live, 1)
         live.frame("node1", "latency", {"aggregated": {}, "peers": {name: {"peer_id": name, "append_entries": stats}}})
 
     panel.resize(width, panel.height())
     show(panel.view, live.monitor)
 
-    assert (name in [row[0] for row in legend(drawn(panel))]) is is_whole
+    assert (name in [row[0] for row in legend(ensure_drawn(panel))]) is is_whole
     assert panel.drawn[0].area.width() >= 0.52 * width
 
 
 def test_name_fits_beside_unitless_values(panel: GraphsPanel, live: FakeCluster) -> None:
     live.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": 3}})
-    go_on(live, 5)
+    advance_cluster(live, 5)
     show(panel.view, live.monitor)
 
     panel.shown.choose(["metric:gauge:queue"])
-    drawn(panel)
+    ensure_drawn(panel)
 
     assert [row[0] for row in legend(panel)[1:]] == ["node1"]

@@ -20,7 +20,7 @@ from helios_desktop.core.model.member_colours import MemberColour
 from helios_desktop.qt.graphs.graph_layout import GraphLayout
 from helios_desktop.qt.graphs.legend_table import LegendTable, table_px
 from helios_desktop.qt.style.theme import DARK
-from tests.qt.graphs.sheet import SCALE, STYLE
+from tests.qt.graphs.pixels import SCALE, STYLE
 from tests.support.qt import user
 
 LONG_NAME = "a-member-with-a-name-that-is-much-too-long-for-any-legend"

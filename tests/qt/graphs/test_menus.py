@@ -13,7 +13,7 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.threshold_dialog import ThresholdDialog
 from tests.support.fakes import START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn, graph, labels, run
+from tests.support.qt.graphs import ensure_drawn, graph, labels, run
 
 
 class MenuStep(NamedTuple):
@@ -30,7 +30,7 @@ def _show_cluster(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 12)
     live.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": 5}})
     show(panel.view, live.monitor)
-    drawn(panel)
+    ensure_drawn(panel)
 
 
 def entries(menu: QMenu) -> list[str]:
@@ -39,11 +39,11 @@ def entries(menu: QMenu) -> list[str]:
 
 
 def titles(panel: GraphsPanel) -> list[str]:
-    return [layout.graph.definition.title for layout in drawn(panel).drawn]
+    return [layout.graph.definition.title for layout in ensure_drawn(panel).drawn]
 
 
 def context_menu(panel: GraphsPanel, number: int) -> QMenu:
-    position = drawn(panel).drawn[number].area.center().toPoint()
+    position = ensure_drawn(panel).drawn[number].area.center().toPoint()
     QApplication.sendEvent(
         panel, QContextMenuEvent(QContextMenuEvent.Reason.Mouse, position, panel.mapToGlobal(position))
     )
@@ -89,7 +89,7 @@ async def test_copy_uses_hovered_or_first_graph(panel: GraphsPanel, actions: Gra
     for area, title in (panel.drawn[1].area, "Commits"), (panel.axis_area, "Latency p99"):
         QCursor.setPos(panel.mapToGlobal(area.center().toPoint()))
         user.press(panel, "Ctrl+C")
-        await drawn(panel).tasks.wait()
+        await ensure_drawn(panel).tasks.wait()
         assert clipboard.text().startswith(f"Time\t{title}")
 
     QCursor.setPos(original_position)
@@ -117,7 +117,7 @@ def test_palette_reveals_graph_if_only_one_fits(panel: GraphsPanel, actions: Gra
 
 def test_more_graphs_menu_shows_time_of_values(panel: GraphsPanel) -> None:
     panel.range.select(START_S, START_S + 10)
-    menu = graph_menu(drawn(panel), panel)
+    menu = graph_menu(ensure_drawn(panel), panel)
     assert [text.split("\t")[0] for text in entries(menu)] == ["(Values at 22:13:30)", "", "queue", "", "Lag", "Term"]
 
     user.choose_in(menu, "Lag")

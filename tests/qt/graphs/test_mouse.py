@@ -13,26 +13,36 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.widgets.painting import measure_text
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import drag, drawn, fault_row, graph, legend, place, run, stack, tip
+from tests.support.qt.graphs import (
+    drag,
+    ensure_drawn,
+    fault_row,
+    graph,
+    hover_tooltip,
+    legend,
+    pixel_at_time,
+    run,
+    stack,
+)
 
 
 @pytest.fixture(autouse=True)
 def _show_cluster(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 40)
     show(panel.view, live.monitor)
-    drawn(panel)
+    ensure_drawn(panel)
 
 
 @pytest.mark.slow
 def test_tooltip_describes_hovered_graph_or_lane(panel: GraphsPanel) -> None:
     panel.toggle_node_lanes()
     panel.set_heights(2, 100)
-    latency_centre, commits_centre = (item.area.center().toPoint() for item in drawn(panel).drawn)
+    latency_centre, commits_centre = (item.area.center().toPoint() for item in ensure_drawn(panel).drawn)
 
-    assert tip(panel, place(panel, START_S + 20, latency_centre.y())).startswith("node2: 4")
-    assert tip(panel, QPoint(20, commits_centre.y())).startswith("Commits")
+    assert hover_tooltip(panel, pixel_at_time(panel, START_S + 20, latency_centre.y())).startswith("node2: 4")
+    assert hover_tooltip(panel, QPoint(20, commits_centre.y())).startswith("Commits")
     assert panel.pointed_ns is None
-    assert [tip(panel, QPoint(20, y)) for y in (2, 24, 46)] == ["node1", "node2", "node3"]
+    assert [hover_tooltip(panel, QPoint(20, y)) for y in (2, 24, 46)] == ["node1", "node2", "node3"]
 
     user.point(panel, QPoint(panel.width() - 5, commits_centre.y() + 30))
     assert not panel.toolTip()
@@ -41,7 +51,7 @@ def test_tooltip_describes_hovered_graph_or_lane(panel: GraphsPanel) -> None:
 def test_click_tolerates_small_movement(panel: GraphsPanel) -> None:
     """A click focuses the panel and pins the time, even if the mouse moves slightly before the release."""
     panel.labels.rpc_menu.setFocus()
-    position = place(panel, START_S + 20)
+    position = pixel_at_time(panel, START_S + 20)
     window = panel.windowHandle()
 
     QTest.mousePress(window, user.LEFT, pos=position)
@@ -55,7 +65,7 @@ def test_click_tolerates_small_movement(panel: GraphsPanel) -> None:
 
 def test_clicks_on_axis_and_gutter(panel: GraphsPanel) -> None:
     panel.range.select(START_S, START_S + 30)
-    axis_centre = drawn(panel).axis_area.center().toPoint()
+    axis_centre = ensure_drawn(panel).axis_area.center().toPoint()
 
     # A single click does not pin a time.
     for position in (axis_centre, QPoint(panel.gutter - 20, 80)):
@@ -69,7 +79,7 @@ def test_clicks_on_axis_and_gutter(panel: GraphsPanel) -> None:
 
 def test_drag_ignores_earlier_unreleased_press(panel: GraphsPanel) -> None:
     """A context menu swallows the button release, which must not affect where the next drag starts."""
-    position = QPointF(place(panel, START_S + 35))
+    position = QPointF(pixel_at_time(panel, START_S + 35))
     press = QMouseEvent(QEvent.Type.MouseButtonPress, position, position, user.RIGHT, user.RIGHT, user.NO_MODIFIER)
     QApplication.sendEvent(stack(panel).viewport(), press)
 
@@ -79,7 +89,7 @@ def test_drag_ignores_earlier_unreleased_press(panel: GraphsPanel) -> None:
 
 
 def test_wheel_steps_accumulate_between_frames(panel: GraphsPanel) -> None:
-    position = QPointF(place(panel, START_S + 20))
+    position = QPointF(pixel_at_time(panel, START_S + 20))
     initial_scale = panel.scale
     event_defaults = Qt.MouseButton.NoButton, user.NO_MODIFIER, Qt.ScrollPhase.NoScrollPhase
     viewport = stack(panel).viewport()
@@ -88,7 +98,7 @@ def test_wheel_steps_accumulate_between_frames(panel: GraphsPanel) -> None:
         wheel = QWheelEvent(position, panel.mapToGlobal(position), QPoint(), QPoint(120, 0), *event_defaults, False)
         QApplication.sendEvent(viewport, wheel)
 
-    assert (initial_scale.since_ns - drawn(panel).scale.since_ns) / initial_scale.span_ns == pytest.approx(
+    assert (initial_scale.since_ns - ensure_drawn(panel).scale.since_ns) / initial_scale.span_ns == pytest.approx(
         0.2, abs=0.001
     )
 
@@ -96,7 +106,7 @@ def test_wheel_steps_accumulate_between_frames(panel: GraphsPanel) -> None:
 def test_cursor_label_hides_overlapping_pin_label(panel: GraphsPanel) -> None:
     panel.view.navigator.select_time((START_S + 20) * NS)
 
-    drawn(panel).point((START_S + 22) * NS)
+    ensure_drawn(panel).point((START_S + 22) * NS)
 
     assert [flag.text for flag in panel.flags] == ["22:13:42"]
 
@@ -107,7 +117,7 @@ def test_long_axis_labels_fit(panel: GraphsPanel, live: FakeCluster) -> None:
     panel.redraw()
     assert graph(panel).axis.is_log
 
-    layout = drawn(panel).drawn[0]
+    layout = ensure_drawn(panel).drawn[0]
     max_label_px = max(measure_text(text, layout.style.dimensions.axis) for _fraction, text in layout.ticks())
     assert layout.area.left() - NAME_GAP_PX - max_label_px >= 0
 
@@ -115,7 +125,7 @@ def test_long_axis_labels_fit(panel: GraphsPanel, live: FakeCluster) -> None:
 def test_plot_fits_beside_side_panel(panel: GraphsPanel) -> None:
     panel.resize(792, panel.height())  # the panel's width in a 1,280-pixel window
 
-    assert drawn(panel).drawn[0].area.width() >= 360
+    assert ensure_drawn(panel).drawn[0].area.width() >= 360
     assert [row[0] for row in legend(panel)[1:]] == ["node1", "node2", "node3"]
 
 
@@ -125,7 +135,7 @@ def test_drag_is_shaded_and_clamped_to_plot(panel: GraphsPanel) -> None:
     window = panel.windowHandle()
     gutter_point = QPoint(5, 80)
 
-    QTest.mousePress(window, user.LEFT, pos=place(panel, START_S + 20))
+    QTest.mousePress(window, user.LEFT, pos=pixel_at_time(panel, START_S + 20))
     user.point(panel, gutter_point)
     assert shade.isVisible() is True
     assert shade.brush.color() == panel.view.theme.accent
@@ -148,8 +158,8 @@ def test_lines_mark_hovered_and_pinned_samples(panel: GraphsPanel) -> None:
     panel.pointed.connect(cursor_times.append)
     theme = panel.view.theme
 
-    user.click(panel, place(panel, START_S + 10.1))
-    user.point(panel, place(panel, START_S + 20.1))
+    user.click(panel, pixel_at_time(panel, START_S + 10.1))
+    user.point(panel, pixel_at_time(panel, START_S + 20.1))
     assert lines() == {10: theme.accent, 20: theme.text_tertiary}
     assert cursor_times.pop() == (START_S + 20) * NS
 
@@ -179,22 +189,22 @@ def test_tooltip_shows_only_nearby_note_or_gap(panel: GraphsPanel, live: FakeClu
     run(live, 20)
     panel.refresh()
 
-    drawn(panel).show_rows([Note(1, (START_S + 20) * NS, None, None, "", 0)], ())
-    assert any(marker.is_note for marker in drawn(panel).drawn[0].style.markers)
+    ensure_drawn(panel).show_rows([Note(1, (START_S + 20) * NS, None, None, "", 0)], ())
+    assert any(marker.is_note for marker in ensure_drawn(panel).drawn[0].style.markers)
 
     values = "node2: 4 ms node3: 2 ms"
     for second, text in (20, f"Note {values}"), (25, values), (70, "No data"), (95, values):
-        assert tip(panel, place(panel, START_S + second)) == text
-    assert tip(panel, QPoint(20, 5)) == ""
+        assert hover_tooltip(panel, pixel_at_time(panel, START_S + second)) == text
+    assert hover_tooltip(panel, QPoint(20, 5)) == ""
 
 
 @pytest.mark.slow
 def test_tooltip_shows_fault_for_its_duration(panel: GraphsPanel) -> None:
     panel.show_rows((), [fault_row("stopped", 10, 15), fault_row("frozen", 30, None)])
 
-    lane_tooltips = [tip(panel, place(panel, START_S + second, y=30)) for second in (8, 12, 17, 39)]
+    lane_tooltips = [hover_tooltip(panel, pixel_at_time(panel, START_S + second, y=30)) for second in (8, 12, 17, 39)]
     assert lane_tooltips == ["", "node2 stopped", "", "node2 frozen"]
-    assert tip(panel, place(panel, START_S - 15)) == "No data"
+    assert hover_tooltip(panel, pixel_at_time(panel, START_S - 15)) == "No data"
 
 
 @pytest.mark.slow
@@ -202,7 +212,7 @@ def test_tooltip_shows_fault_for_its_duration(panel: GraphsPanel) -> None:
 def test_click_snaps_only_to_nearby_sample(panel: GraphsPanel, clicked_s: float, selected_s: float) -> None:
     panel.range.select(START_S + 15, START_S + 25)
 
-    user.click(panel, place(drawn(panel), START_S + clicked_s))
+    user.click(panel, pixel_at_time(ensure_drawn(panel), START_S + clicked_s))
 
     assert (panel.pinned_ns or 0) / NS - START_S == pytest.approx(selected_s, abs=0.03)
 
@@ -210,5 +220,5 @@ def test_click_snaps_only_to_nearby_sample(panel: GraphsPanel, clicked_s: float,
 def test_cursor_in_gutter_does_not_snap(panel: GraphsPanel) -> None:
     panel.range.select(START_S + 9.99, START_S + 20)
 
-    assert tip(panel, QPoint(drawn(panel).gutter - 2, 80)).startswith("Latency")
+    assert hover_tooltip(panel, QPoint(ensure_drawn(panel).gutter - 2, 80)).startswith("Latency")
     assert panel.pointed_ns is None

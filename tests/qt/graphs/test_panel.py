@@ -36,8 +36,21 @@ from tests.support.captured_cluster import FakeGoCluster
 from tests.support.fakes import NS, START_S, FakeCluster, show, view_of
 from tests.support.incidents import incident_of
 from tests.support.qt import user
-from tests.support.qt.graphs import NBSP, drag, drawn, graph, labels, legend, place, reading, run, samples, stack, tip
-from tests.support.recordings import begin, go_on, written
+from tests.support.qt.graphs import (
+    NBSP,
+    drag,
+    ensure_drawn,
+    graph,
+    hover_tooltip,
+    labels,
+    legend,
+    pixel_at_time,
+    reading,
+    run,
+    samples,
+    stack,
+)
+from tests.support.recordings import advance_cluster, start_recorded_cluster, wait_until_written
 from tests.support.waiting import until
 from tests.tools import pictures
 from tests.tools.pictures import no_quorum
@@ -56,7 +69,7 @@ def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live
 
     assert reading(panel) == ("4 ms", "slowest follower")
     assert reading(panel, "commit_rate") == ("1 /s", "")
-    assert f"Latency p99 4{NBSP}ms, slowest follower" in drawn(panel).accessibleDescription()
+    assert f"Latency p99 4{NBSP}ms, slowest follower" in ensure_drawn(panel).accessibleDescription()
 
 
 def test_stale_value_is_dimmed_and_shows_age(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
@@ -124,7 +137,7 @@ def test_turn_topic_off_and_on(panel: GraphsPanel, view: ViewContext, live: Fake
 
     # The unsubscribed period is shaded, and the commit graph has no gap.
     image = panel.grab().toImage()
-    position = place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
+    position = pixel_at_time(panel, START_S + 50, y=round(ensure_drawn(panel).drawn[0].area.top()) + 9)
     assert {image.pixelColor(position + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
 
@@ -182,13 +195,13 @@ def test_values_follow_cursor(panel: GraphsPanel, view: ViewContext, live: FakeC
     run(live, 20, p99_ms=8.0)
     show(view, live.monitor)
 
-    drawn(panel).point((START_S + 10) * NS)
+    ensure_drawn(panel).point((START_S + 10) * NS)
     assert reading(panel) == ("4 ms", "slowest follower")
 
-    drawn(panel).point((START_S - 15) * NS)
+    ensure_drawn(panel).point((START_S - 15) * NS)
     assert reading(panel) == ("", "no data")
 
-    drawn(panel).point(None)
+    ensure_drawn(panel).point(None)
     assert reading(panel) == ("8 ms", "slowest follower")
 
 
@@ -203,10 +216,10 @@ async def test_lanes_and_graphs_show_earlier_sessions(
     # The first session ended a minute before this one started.
     await until(lambda: min(samples(panel, "commit_rate"))[0] < START_S + 30)
 
-    leaders = [lead.leader for lead in drawn(panel).lanes.leads if lead.leader is not None]
+    leaders = [lead.leader for lead in ensure_drawn(panel).lanes.leads if lead.leader is not None]
     assert leaders[0] == "node1"
     assert leaders[-1] == "node2"
-    assert drawn(panel).lanes.leads[0].since_ns < (START_S + 30) * NS
+    assert ensure_drawn(panel).lanes.leads[0].since_ns < (START_S + 30) * NS
 
     panel.close_files()
 
@@ -215,11 +228,11 @@ async def test_lanes_and_graphs_show_earlier_sessions(
 async def test_lane_click_selects_starting_event(panel: GraphsPanel, view: ViewContext, recorded: FakeCluster) -> None:
     show(view, recorded.monitor)
 
-    user.click(panel, place(panel, recorded.now_s - 3, y=10))
+    user.click(panel, pixel_at_time(panel, recorded.now_s - 3, y=10))
 
     assert view.nav_state.row is not None
-    assert view.nav_state.row.at_ns == drawn(panel).lanes.leads[-1].since_ns
-    assert tip(panel, place(panel, recorded.now_s - 3, y=10)).startswith("Leader: node2")
+    assert view.nav_state.row.at_ns == ensure_drawn(panel).lanes.leads[-1].since_ns
+    assert hover_tooltip(panel, pixel_at_time(panel, recorded.now_s - 3, y=10)).startswith("Leader: node2")
 
     panel.close_files()
 
@@ -231,7 +244,7 @@ def test_opening_follower_filters_lines(panel: GraphsPanel, live: FakeCluster) -
 
     for node, lines in ("node2", {"node2"}), ("node1", {"node2", "node3"}), ("unknown", {"node2", "node3"}):
         panel.view.navigator.open_node(node)
-        assert [graph.definition.key for graph in drawn(panel).graphs] == ["latency", "commit_rate"]
+        assert [graph.definition.key for graph in ensure_drawn(panel).graphs] == ["latency", "commit_rate"]
         assert {name for _at_s, name, _value in samples(panel)} == lines
 
 
@@ -254,7 +267,7 @@ def test_graph_selection_is_persisted(
     # The last remaining graph cannot be removed.
     panel.shown.toggle("lag")
     panel.shown.toggle("commit_rate")
-    assert [graph.definition.key for graph in drawn(panel).graphs] == ["commit_rate"]
+    assert [graph.definition.key for graph in ensure_drawn(panel).graphs] == ["commit_rate"]
 
 
 def test_invalid_stored_selection_is_ignored(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
@@ -269,20 +282,20 @@ def test_invalid_stored_selection_is_ignored(view: ViewContext, settings: QSetti
 @pytest.mark.slow
 def test_custom_metric_has_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     for second in range(4):
-        go_on(live, 5)
+        advance_cluster(live, 5)
         metrics = {"queue": {"type": "gauge", "value": 50}, "requests": {"type": "counter", "value": second * 100}}
         live.frame("node1", "custom_metrics", {"metrics": metrics})
     show(view, live.monitor)
 
     for key in ("metric:gauge:queue", "metric:counter:requests"):
-        drawn(panel).shown.toggle(key)
+        ensure_drawn(panel).shown.toggle(key)
     panel.shown.toggle("latency")
     panel.shown.toggle("commit_rate")
     assert reading(panel, "metric:gauge:queue") == ("50", "")
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
 
     show(view, FakeCluster().monitor)
-    assert "metric:gauge:queue" not in drawn(panel).selection.titles
+    assert "metric:gauge:queue" not in ensure_drawn(panel).selection.titles
 
 
 def test_csv_escapes_formulas_and_keeps_unicode(
@@ -375,7 +388,7 @@ async def test_all_states_can_be_drawn(
     view.set_appearance(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
     show(view, recorded.monitor)
     panel.range.follow(0)
-    drawn(panel).point((START_S + 20) * NS)
+    ensure_drawn(panel).point((START_S + 20) * NS)
 
     for width in (1_000, 1_500, 2_600):
         panel.resize(width, panel.height())
@@ -409,7 +422,7 @@ def test_loading_range_is_not_shown_as_gap(live: FakeCluster) -> None:
 @pytest.mark.slow
 async def test_replay_includes_newly_recorded_samples(view: ViewContext, recorded: FakeCluster) -> None:
     """A replay includes samples that were written after the live graphs last read the journal."""
-    path = await written(recorded)
+    path = await wait_until_written(recorded)
     start_ns = recorded.now_ns
     scale = TimeScale(start_ns - 300 * NS, start_ns + 60 * NS, 1_000)
     show(view, recorded.monitor)
@@ -419,8 +432,8 @@ async def test_replay_includes_newly_recorded_samples(view: ViewContext, recorde
     loader.request(view, recorded.monitor, scale)
     await until(lambda: bool(loader.periods) and not loader.is_loading)
 
-    go_on(recorded, 50, leader="node2", term=5)
-    await written(recorded)
+    advance_cluster(recorded, 50, leader="node2", term=5)
+    await wait_until_written(recorded)
     replay = await open_replay(path, recorded.monitor.config)
     show(view, None)  # otherwise the view would switch back to the live cluster
     show(view, replay)
@@ -431,16 +444,16 @@ async def test_replay_includes_newly_recorded_samples(view: ViewContext, recorde
 
 @pytest.mark.slow
 async def test_live_graphs_load_all_of_yesterday(panel: GraphsPanel, actions: GraphActions, tmp_path: Path) -> None:
-    yesterday = await begin(tmp_path / "journal")
+    yesterday = await start_recorded_cluster(tmp_path / "journal")
     yesterday.go_live()
     for seconds, p99_ms in (20, 4.0), (1, 900.0), (20, 4.0):
         run(yesterday, seconds, p99_ms)
     await yesterday.monitor.close_recording()
 
-    today = await begin(tmp_path / "journal", START_S + 86_400)
+    today = await start_recorded_cluster(tmp_path / "journal", START_S + 86_400)
     today.go_live()
     run(today, 10)
-    await written(today)
+    await wait_until_written(today)
 
     show(panel.view, today.monitor)
     placeholders: set[str] = set()
@@ -454,7 +467,7 @@ async def test_live_graphs_load_all_of_yesterday(panel: GraphsPanel, actions: Gr
             await until(lambda: bool(copy.called))
         assert len(copy.call_args.args[0].splitlines()) == 1 + sample_count
 
-        await until(lambda: not drawn(panel).is_loading)
+        await until(lambda: not ensure_drawn(panel).is_loading)
         values = graph(panel).lines[0].visible.values
         assert len(values) == sample_count
         assert values.max() == 900
@@ -469,7 +482,7 @@ async def test_live_graphs_load_all_of_yesterday(panel: GraphsPanel, actions: Gr
 
 
 async def test_initially_empty_journal_is_read_again(view: ViewContext, tmp_path: Path) -> None:
-    fake = await begin(tmp_path / "new.journal")
+    fake = await start_recorded_cluster(tmp_path / "new.journal")
     show(view, fake.monitor)
     loader = SampleLoader(Tasks(), lambda: None)
     loader.open(fake.monitor.recording_path)
@@ -482,7 +495,7 @@ async def test_initially_empty_journal_is_read_again(view: ViewContext, tmp_path
 
     fake.go_live()
     run(fake, 20)
-    await written(fake)
+    await wait_until_written(fake)
 
     def is_known() -> bool:
         loader.request(view, fake.monitor, scale)
@@ -498,11 +511,11 @@ async def test_initially_empty_journal_is_read_again(view: ViewContext, tmp_path
 async def test_etcd_shows_disk_instead_of_latency(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     show(view, (await pictures.slow_disk(tmp_path)).monitor)
 
-    assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
-    assert "latency" not in drawn(panel).selection.titles
+    assert [graph.definition.key for graph in ensure_drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
+    assert "latency" not in ensure_drawn(panel).selection.titles
     assert not any(
         "gateway" in graph.definition.explanation + graph.placeholder
-        for graph in drawn(panel).selection.graphs.values()
+        for graph in ensure_drawn(panel).selection.graphs.values()
     )
 
 
@@ -511,12 +524,14 @@ async def test_zoomed_graphs_show_extremes(panel: GraphsPanel, view: ViewContext
     fake = await pictures.slow_disk(tmp_path)
     show(view, fake.monitor)
     incident = next(incident for incident in view.state.open_incidents if incident.cause == "slow_disk")
-    drawn(panel).shown.choose(["wal_fsync", "late_heartbeats", "commit_rate"])
+    ensure_drawn(panel).shown.choose(["wal_fsync", "late_heartbeats", "commit_rate"])
 
     panel.zoom_to(*panel.visible_ns())
-    assert [graph.definition.key for graph in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two fit"
+    assert [graph.definition.key for graph in ensure_drawn(panel).graphs] == ["wal_fsync", "commit_rate"], (
+        "only two fit"
+    )
 
-    disk, commits = drawn(panel).graphs
+    disk, commits = ensure_drawn(panel).graphs
     assert disk.definition.value_text(600).startswith("≈"), "live values are approximate too"
     assert disk.reading.extreme == "peak"
     assert disk.reading.line == incident.node
@@ -530,18 +545,18 @@ async def test_zoomed_graphs_show_extremes(panel: GraphsPanel, view: ViewContext
     assert not panel.grab().isNull()
 
     panel.view.navigator.select_range(None)
-    drawn(panel)
+    ensure_drawn(panel)
     assert disk.reading.is_high is True
     assert disk.reading.extreme == "", "an ongoing incident shows current values"
 
 
 def test_dragging_axis_pans(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     show(view, live.monitor)
-    old_scale = drawn(panel).scale
+    old_scale = ensure_drawn(panel).scale
 
     drag(panel, old_scale.at(200) / NS, old_scale.at(300) / NS, y=round(panel.axis_area.center().y()))
 
-    assert drawn(panel).scale.x_of(old_scale.since_ns) == pytest.approx(100, abs=1)
+    assert ensure_drawn(panel).scale.x_of(old_scale.since_ns) == pytest.approx(100, abs=1)
 
 
 def test_menu_enlarges_graph(panel: GraphsPanel, view: ViewContext, live: FakeCluster, actions: GraphActions) -> None:
@@ -550,7 +565,7 @@ def test_menu_enlarges_graph(panel: GraphsPanel, view: ViewContext, live: FakeCl
 
     choose(actions, graph(panel), "Enlarge (Esc to go back)")
 
-    assert [layout.area.height() for layout in drawn(panel).drawn] == [234]
+    assert [layout.area.height() for layout in ensure_drawn(panel).drawn] == [234]
 
 
 @pytest.mark.slow
@@ -569,7 +584,7 @@ async def test_save_graph(panel: GraphsPanel, live: FakeCluster, tmp_path: Path,
 
 def test_histogram_is_titled_as_count(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     for number in range(4):
-        go_on(live, 5)
+        advance_cluster(live, 5)
         live.frame("node1", "custom_metrics", {"metrics": {"duration": {"type": "histogram", "value": number}}})
     show(view, live.monitor)
 
@@ -578,11 +593,11 @@ def test_histogram_is_titled_as_count(panel: GraphsPanel, view: ViewContext, liv
 
 def test_histogram_with_observations_shows_mean(panel: GraphsPanel, live: FakeCluster) -> None:
     for number in range(1, 4):
-        go_on(live, 5)
+        advance_cluster(live, 5)
         metric = {"type": "histogram", "value": number * 200, "observations": [9.0] * 900 + [0.01, 0.03] * 50}
         live.frame("node1", "custom_metrics", {"put_seconds": metric})
     show(panel.view, live.monitor)
-    (key,) = (key for key in drawn(panel).selection.titles if "put_seconds" in key)
+    (key,) = (key for key in ensure_drawn(panel).selection.titles if "put_seconds" in key)
 
     panel.shown.choose([key])
     assert reading(panel, key) == ("20 ms", "")
@@ -598,7 +613,7 @@ def test_list_heading_shows_time_of_past_range(panel: GraphsPanel, live: FakeClu
 
     panel.range.select(START_S, START_S + 10)
 
-    assert listed_graphs(drawn(panel))[0].title == "More graphs  ·  Values at 22:13:30"
+    assert listed_graphs(ensure_drawn(panel))[0].title == "More graphs  ·  Values at 22:13:30"
 
 
 def test_plots_share_time_range_at_any_width(panel: GraphsPanel, live: FakeCluster) -> None:
@@ -648,7 +663,7 @@ def test_line_isolation_is_cleared(panel: GraphsPanel, live: FakeCluster) -> Non
     # Removing the graph clears the isolation.
     panel.view.navigator.isolate("latency", "node2")
     for key in ("lag", "latency"):
-        drawn(panel).shown.choose([key])
+        ensure_drawn(panel).shown.choose([key])
     assert len(graph(panel).lines) == 2
 
     # So does opening an incident.
@@ -662,9 +677,9 @@ async def test_gauge_exports_one_row_per_message(panel: GraphsPanel, live: FakeC
     for value, pause_s in ((80, 30), (90, 1), (100, 0)):
         live.now_s += 0.25
         live.frame("node1", "custom_metrics", {"queue": {"type": "gauge", "value": value}})
-        go_on(live, pause_s)
+        advance_cluster(live, pause_s)
     show(panel.view, live.monitor)
-    drawn(panel).shown.choose(["metric:gauge:queue"])
+    ensure_drawn(panel).shown.choose(["metric:gauge:queue"])
 
     actions.copy_data(graph(panel, "metric:gauge:queue"))
     await panel.tasks.wait()

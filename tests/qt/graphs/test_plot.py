@@ -29,7 +29,7 @@ from helios_desktop.qt.style.dimensions import dimensions_for
 from helios_desktop.qt.style.theme import DARK, ui_font
 from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
-from tests.qt.graphs.sheet import column, filled, marked, row
+from tests.qt.graphs.pixels import column, filled, marked, row
 
 pytestmark = pytest.mark.usefixtures("qapp")
 START_S = 1_800_000_000

@@ -9,7 +9,7 @@ from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.sample_loader import SampleLoader
 from tests.support.fakes import NS, START_S, FakeCluster, show, strict_tasks, view_of
-from tests.support.recordings import begin, written
+from tests.support.recordings import start_recorded_cluster, wait_until_written
 
 
 class Step(NamedTuple):
@@ -101,9 +101,9 @@ async def test_closed_or_missing_journal_yields_no_data(recorded: FakeCluster, t
 
 async def test_growing_journal_is_reloaded_bounds(recorded: FakeCluster) -> None:
     """The journal is read again only once the missing tail is wide enough to be visible."""
-    path = await written(recorded)
+    path = await wait_until_written(recorded)
     await recorded.monitor.close_recording()
-    empty_session = await begin(path, recorded.now_s)
+    empty_session = await start_recorded_cluster(path, recorded.now_s)
     reader = Reader(empty_session)
 
     for elapsed_s, is_read in (0, True), (0.5, False), (1, True):
@@ -118,7 +118,7 @@ async def test_growing_journal_is_reloaded_bounds(recorded: FakeCluster) -> None
 @pytest.mark.slow
 async def test_replay_uses_memory_until_range_is_read(recorded: FakeCluster) -> None:
     reader = Reader(recorded)
-    replay = await open_replay(await written(recorded), recorded.monitor.config)
+    replay = await open_replay(await wait_until_written(recorded), recorded.monitor.config)
     show(reader.view, None)  # otherwise the view would switch back to the live cluster
     show(reader.view, replay)
     await reader.loaded_bounds()

@@ -6,7 +6,7 @@ from PySide6.QtCore import QRectF
 from helios_desktop.core.graphs.axes import TimeScale
 from helios_desktop.qt.graphs.time_labels import time_labels
 from helios_desktop.qt.style.theme import DARK
-from tests.qt.graphs.sheet import WIDTH
+from tests.qt.graphs.pixels import WIDTH
 from tests.support.fakes import NS, FakeCluster, view_of
 
 pytestmark = pytest.mark.usefixtures("qapp")

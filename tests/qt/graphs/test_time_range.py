@@ -29,24 +29,24 @@ from helios_system.tasks import Tasks
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import NBSP, drag, drawn, graph, place, reading, run, stack
+from tests.support.qt.graphs import NBSP, drag, ensure_drawn, graph, pixel_at_time, reading, run, stack
 from tests.support.systems import sets_time_zone
 
 
 def test_range_follows_live_time_until_paused(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 30)
     show(view, live.monitor)
-    initial_range = drawn(panel).visible_ns()
+    initial_range = ensure_drawn(panel).visible_ns()
 
     run(live, 5)
     panel.refresh()
-    assert drawn(panel).visible_ns()[1] - initial_range[1] == pytest.approx(5 * NS, abs=NS)
+    assert ensure_drawn(panel).visible_ns()[1] - initial_range[1] == pytest.approx(5 * NS, abs=NS)
 
     view.navigator.pause()
-    paused_range = drawn(panel).visible_ns()
+    paused_range = ensure_drawn(panel).visible_ns()
     run(live, 5)
     panel.refresh()
-    assert drawn(panel).visible_ns() == paused_range
+    assert ensure_drawn(panel).visible_ns() == paused_range
 
 
 def test_peak_below_usual_value_shows_no_rise(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
@@ -54,7 +54,7 @@ def test_peak_below_usual_value_shows_no_rise(panel: GraphsPanel, view: ViewCont
     run(live, 15, p99_ms=3.0)
     show(view, live.monitor)
 
-    graph(panel).update(drawn(panel).data._replace(focus_s=(START_S + 45, START_S + 50)))
+    graph(panel).update(ensure_drawn(panel).data._replace(focus_s=(START_S + 45, START_S + 50)))
 
     assert reading(panel) == ("3 ms", "no rise")
 
@@ -64,7 +64,7 @@ def test_value_during_fault_is_not_usual(panel: GraphsPanel, view: ViewContext, 
     show(view, live.monitor)
     fault_s = START_S - 60, START_S + 30
 
-    graph(panel).update(drawn(panel).data._replace(focus_s=fault_s, unusual=[fault_s]))
+    graph(panel).update(ensure_drawn(panel).data._replace(focus_s=fault_s, unusual=[fault_s]))
 
     assert reading(panel) == ("4 ms", "")
 
@@ -75,7 +75,7 @@ def test_no_lowest_value_during_data_gap(panel: GraphsPanel, view: ViewContext, 
     for observation in read_run(RECORDINGS / f"single-killed{SUFFIX}").product:
         projection.apply(observation)
     state = projection.state
-    commits = GraphRow(next(graph.definition for graph in drawn(panel).graphs if graph.definition.is_low_bad))
+    commits = GraphRow(next(graph.definition for graph in ensure_drawn(panel).graphs if graph.definition.is_low_bad))
     (incident,) = state.open_incidents
     scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
     period = GraphPeriod(scale.since_ns, scale.until_ns, state, projection.series)
@@ -95,7 +95,7 @@ def test_drag_selects_and_double_click_resets(
     show(view, live.monitor)
 
     drag(panel, START_S + 10, START_S + 30)
-    assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
+    assert [at_ns / NS - START_S for at_ns in ensure_drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
     assert view.is_present
 
     user.point(panel.labels.tables[0])
@@ -109,26 +109,30 @@ def test_drag_selects_and_double_click_resets(
 def test_wheel_zooms_around_cursor(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 50)
     show(view, live.monitor)
-    position = place(panel, START_S + 20)
-    length_ns = drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
+    position = pixel_at_time(panel, START_S + 20)
+    length_ns = ensure_drawn(panel).visible_ns()[1] - ensure_drawn(panel).visible_ns()[0]
 
     user.turn_wheel(stack(panel).viewport(), 1, position)
 
-    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
-    assert abs(place(panel, START_S + 20).x() - position.x()) <= 1
+    assert ensure_drawn(panel).visible_ns()[1] - ensure_drawn(panel).visible_ns()[0] == pytest.approx(
+        0.8 * length_ns, rel=0.01
+    )
+    assert abs(pixel_at_time(panel, START_S + 20).x() - position.x()) <= 1
 
 
 @pytest.mark.slow
 def test_keys_pan_zoom_and_reset_range(panel: GraphsPanel, view: ViewContext, live: FakeCluster) -> None:
     run(live, 50)
     show(view, live.monitor)
-    initial_range = drawn(panel).visible_ns()
+    initial_range = ensure_drawn(panel).visible_ns()
 
     QTest.keyClick(panel, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
-    assert drawn(panel).visible_ns()[1] < initial_range[1]
+    assert ensure_drawn(panel).visible_ns()[1] < initial_range[1]
 
     QTest.keyClick(panel, Qt.Key.Key_Plus)
-    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] < initial_range[1] - initial_range[0]
+    assert (
+        ensure_drawn(panel).visible_ns()[1] - ensure_drawn(panel).visible_ns()[0] < initial_range[1] - initial_range[0]
+    )
 
     QTest.keyClick(panel, Qt.Key.Key_0)
     assert panel.range.selected is None
@@ -145,7 +149,7 @@ def test_range_button_shows_and_changes_range(
         signal.connect(lambda: menu.show_range(view.times, view.present_ns))
 
     show(view, live.monitor)
-    assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
+    assert ensure_drawn(panel).scale.span_ns == pytest.approx(60 * NS)
 
     menu.show_range(view.times, view.present_ns)
     assert button.text() == "1\xa0min"
@@ -160,7 +164,7 @@ def test_range_button_shows_and_changes_range(
 
     # The chosen length is applied and persisted.
     user.press(menu, "Esc")
-    assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
+    assert ensure_drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
     assert GraphsPanel(view, settings, Tasks()).range.length_s == 3_600
 
     # A fixed range shows its start and end, with dates unless it is today.
@@ -182,7 +186,7 @@ def test_dialog_validates_and_applies_range(
     run(live, 50)
     show(view, live.monitor)
     actions.ask_range()
-    dialog = drawn(panel).findChild(RangeDialog)
+    dialog = ensure_drawn(panel).findChild(RangeDialog)
     assert isinstance(dialog, RangeDialog)
 
     user.fill(dialog.start, "22:13:40")
@@ -287,7 +291,7 @@ def test_cursor_and_axis_show_date_unless_today(panel: GraphsPanel, live: FakeCl
 
     for back_s, label, title in ((0, "22:10:00", "UTC"), (86_400, "13 Nov 22:10:00", "13 Nov, UTC")):
         panel.range.select(START_S - back_s - 500, START_S - back_s)
-        drawn(panel).point((START_S - back_s - 200) * NS)
+        ensure_drawn(panel).point((START_S - back_s - 200) * NS)
         assert [flag.text for flag in panel.flags] == [label]
         assert axis_title(panel.scale, TimeStyle.UTC, panel.view.present_ns) == title
 
@@ -366,18 +370,18 @@ def test_axis_rescales_rarely(view: ViewContext, settings: QSettings, length_s: 
 def test_axis_keeps_scale_while_hovered(panel: GraphsPanel, live: FakeCluster) -> None:
     run(live, 50)
     show(panel.view, live.monitor)
-    user.point(panel, place(panel, START_S + 20))
-    initial_area = drawn(panel).drawn[0].area
+    user.point(panel, pixel_at_time(panel, START_S + 20))
+    initial_area = ensure_drawn(panel).drawn[0].area
 
     run(live, 20, p99_ms=900)
     panel.refresh()
-    assert round(drawn(panel).scale.span_ns / NS) == 60
+    assert round(ensure_drawn(panel).scale.span_ns / NS) == 60
     assert panel.drawn[0].area == initial_area
 
     user.leave(panel)
     run(live, 5)
     panel.refresh()
-    assert round(drawn(panel).scale.span_ns / NS) == 300
+    assert round(ensure_drawn(panel).scale.span_ns / NS) == 300
 
 
 @pytest.mark.parametrize("notches", [-10_000_000, 10_000_000])
@@ -388,7 +392,7 @@ def test_wheel_zoom_limits(panel: GraphsPanel, live: FakeCluster, notches: int) 
     for _turn in range(3):
         user.turn_wheel(stack(panel).viewport(), notches)
 
-    assert round(drawn(panel).scale.span_ns / NS) == (1 if notches > 0 else 604_800)
+    assert round(ensure_drawn(panel).scale.span_ns / NS) == (1 if notches > 0 else 604_800)
     assert panel.scale.until_ns <= live.now_ns + NS
 
 

@@ -22,7 +22,7 @@ from helios_system.tasks import Tasks
 from tests.support.fakes import FakeCluster, select_event, show, strict_tasks, view_of
 from tests.support.qt import user
 from tests.support.qt.simulated import FakeDemoCluster
-from tests.support.recordings import events_of, go_on
+from tests.support.recordings import advance_cluster, events_of
 from tests.support.waiting import until
 
 
@@ -169,7 +169,7 @@ async def test_incident_has_advice_only_while_it_is_open(page: EventDetails, rec
     )
     assert "What to do" in text_of(page)
     recorded.phase("node1", Phase.LIVE)
-    go_on(recorded, 90, leader="node2", term=5)
+    advance_cluster(recorded, 90, leader="node2", term=5)
     page.refresh()
     assert "What to do" not in text_of(page)
 

@@ -14,10 +14,10 @@ from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
 from tests.support.files import notes_in
-from tests.support.qt.graphs import drawn
+from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.steps import click_event
-from tests.support.qt.user import click, click_row, opened, press
-from tests.support.recordings import events_of, journal
+from tests.support.qt.user import click, click_row, press, wait_for_child
+from tests.support.recordings import events_of, record_failover
 from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 
@@ -34,7 +34,7 @@ async def noted(window: MainWindow, text: str) -> None:
     window.activateWindow()  # which the offscreen platform does not do by itself when a dialog closes
     await until(window.isActiveWindow)
     press(window, "Ctrl+B")
-    dialog = await opened(window, NoteDialog)
+    dialog = await wait_for_child(window, NoteDialog)
     dialog.edit.setPlainText(text)
     QTest.keyClick(dialog.edit, Qt.Key.Key_Return)
     await until(lambda: not dialog.isVisible())
@@ -68,7 +68,7 @@ async def test_note_on_the_selected_event_at_its_time(window: MainWindow, fake: 
     (number,) = events_of(journal_of(fake), "leader_lost")
     await click_event(window, number)
     press(window, "Ctrl+B")
-    dialog = await opened(window, NoteDialog)
+    dialog = await wait_for_child(window, NoteDialog)
     assert "node1" in dialog.on.text()
     dialog.edit.setPlainText("Here\nit began")
     click(dialog.save)
@@ -81,7 +81,7 @@ async def test_note_on_the_selected_event_at_its_time(window: MainWindow, fake: 
 
 async def test_note_on_the_selected_range(window: MainWindow, fake: FakeCluster) -> None:
     window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
-    range_ns = drawn(window.panels.charts).visible_ns()
+    range_ns = ensure_drawn(window.panels.charts).visible_ns()
     await noted(window, "all of it")
     await until(lambda: len(notes_in(journal_of(fake))) == 1)
     (note,) = notes_in(journal_of(fake))
@@ -92,7 +92,7 @@ async def test_note_on_the_selected_range(window: MainWindow, fake: FakeCluster)
 async def test_recording_note_does_not_affect_live_journal(
     window: MainWindow, fake: FakeCluster, tmp_path: Path
 ) -> None:
-    other = await journal(tmp_path / "other.journal")
+    other = await record_failover(tmp_path / "other.journal")
     await other.monitor.close_recording()
     replay = await open_replay(tmp_path / "other.journal", other.monitor.config)
     window.view.navigator.open_file(replay)
@@ -104,7 +104,7 @@ async def test_recording_note_does_not_affect_live_journal(
 
 async def test_cancel_saves_no_note(window: MainWindow, fake: FakeCluster) -> None:
     press(window, "Ctrl+B")
-    dialog = await opened(window, NoteDialog)
+    dialog = await wait_for_child(window, NoteDialog)
     dialog.reject()
     await until(lambda: not window.findChildren(NoteDialog))
     await noted(window, "second")
@@ -122,7 +122,7 @@ async def test_notes_are_listed_edited_removed_and_opened(window: MainWindow, fa
     assert "node1" in str(notes.model.data(notes.model.index(0, 2)))
     click_row(notes.table, notes.model.index(0, 0))
     click(notes.edit)
-    dialog = await opened(window, NoteDialog)
+    dialog = await wait_for_child(window, NoteDialog)
     assert dialog.text == "lost"
     dialog.edit.setPlainText("lost for good")
     dialog.accept()
@@ -165,7 +165,7 @@ async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow) -
 async def test_text_is_kept_if_a_note_cannot_be_written(
     window: MainWindow, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    other = await journal(tmp_path / "other.journal")
+    other = await record_failover(tmp_path / "other.journal")
     await other.monitor.close_recording()
     window.view.navigator.open_file(await open_replay(tmp_path / "other.journal", other.monitor.config))
 
@@ -174,7 +174,7 @@ async def test_text_is_kept_if_a_note_cannot_be_written(
 
     monkeypatch.setattr("helios_desktop.qt.playback.notes_controller.add_note", refuse)
     await noted(window, "the lease expired")
-    retry_dialog = await opened(window, NoteDialog)
+    retry_dialog = await wait_for_child(window, NoteDialog)
     assert retry_dialog.text == "the lease expired"
     assert any("The note was not kept" in label.text() for label in retry_dialog.findChildren(QLabel))
     monkeypatch.undo()

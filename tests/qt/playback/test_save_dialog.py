@@ -24,8 +24,8 @@ from helios_desktop.qt.playback.save_dialog import SaveDialog, time_span_options
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, show
-from tests.support.qt.graphs import drawn
-from tests.support.qt.user import answer, choose_action, click, opened, press
+from tests.support.qt.graphs import ensure_drawn
+from tests.support.qt.user import answer, choose_action, click, press, wait_for_child
 from tests.support.waiting import until
 
 
@@ -69,7 +69,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
 async def test_open_dialog_starts_in_save_directory(window: MainWindow, tmp_path: Path) -> None:
     async def folder_to_open() -> Path:
         choose_action(window.commands["recording.open"])
-        picker = await opened(window, QFileDialog)
+        picker = await wait_for_child(window, QFileDialog)
         folder = Path(picker.directory().absolutePath())
         picker.reject()
         await until(lambda: not window.playback_controller._is_opening)
@@ -95,7 +95,7 @@ async def test_range_of_the_graphs_is_offered(window: MainWindow, command: str) 
 @pytest.mark.slow
 async def test_selected_range_is_the_default(window: MainWindow, fake: FakeCluster, tmp_path: Path) -> None:
     window.panels.charts.range.select(fake.now_s - 20, fake.now_s - 10)
-    range_ns = drawn(window.panels.charts).visible_ns()
+    range_ns = ensure_drawn(window.panels.charts).visible_ns()
     choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     assert chosen_in(dialog) == "Selected range"

@@ -13,7 +13,7 @@ from helios_desktop.qt.status.card_text import Card, CardValue, cards_of
 from helios_protocol.messages import Snapshot
 from helios_protocol.topics import Topic
 from tests.support.fakes import NS, FakeCluster
-from tests.support.recordings import NODES, go_on
+from tests.support.recordings import NODES, advance_cluster
 
 
 def leader_values(fake: FakeCluster) -> dict[str, CardValue]:
@@ -229,8 +229,8 @@ def test_silent_member_shows_last_leadership(fake: FakeCluster, leaders: tuple[s
     for node in NODES:
         fake.phase(node, Phase.LIVE)
 
-    go_on(fake, 10, leader=leaders[0])
-    go_on(fake, 30, leader=leaders[1], nodes=("node1", "node3"))
+    advance_cluster(fake, 10, leader=leaders[0])
+    advance_cluster(fake, 30, leader=leaders[1], nodes=("node1", "node3"))
 
     assert follower_card(fake.monitor.state).state == expected
 

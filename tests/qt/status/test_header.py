@@ -31,7 +31,7 @@ from helios_protocol.timestamps import NS
 from tests.support.fakes import FakeCluster, FakeDemo, SpyMonitor, show
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.user import click
-from tests.support.recordings import begin, written
+from tests.support.recordings import start_recorded_cluster, wait_until_written
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import EC2
 
@@ -201,10 +201,10 @@ class PaintSpy(QObject):
 @pytest.mark.slow
 async def test_replay_repaints_top_bar(header: Header, view: ViewContext, tmp_path: Path) -> None:
     """Switching to a replay repaints the bar even if the health status is unchanged."""
-    fake = await begin(tmp_path / "calm.journal")
+    fake = await start_recorded_cluster(tmp_path / "calm.journal")
     fake.go_live()
     advance(fake, 40)
-    replay = await open_replay(await written(fake), fake.monitor.config)
+    replay = await open_replay(await wait_until_written(fake), fake.monitor.config)
     show(view, fake.monitor)
     header.refresh()
     QApplication.processEvents()

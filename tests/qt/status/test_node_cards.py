@@ -23,7 +23,7 @@ from tests.qt.rings import Ring
 from tests.support.fakes import FakeCluster, show, view_of
 from tests.support.qt.simulated import FakeDemoCluster
 from tests.support.qt.user import click
-from tests.support.recordings import NODES, begin, go_on
+from tests.support.recordings import NODES, advance_cluster, start_recorded_cluster
 
 
 @pytest.fixture
@@ -255,7 +255,7 @@ def test_long_name_is_not_elided_if_it_fits(nodes: NodeCards, view: ViewContext)
 
 
 async def test_subscription_link_disabled_in_replay(nodes: NodeCards, view: ViewContext, tmp_path: Path) -> None:
-    fake = await begin(tmp_path / "off.journal")
+    fake = await start_recorded_cluster(tmp_path / "off.journal")
     fake.go_live()
     fake.sent_subscribe("node1", ALL_TOPICS - {Topic.UPTIME})
     await fake.monitor.close_recording()
@@ -268,7 +268,7 @@ async def test_subscription_link_disabled_in_replay(nodes: NodeCards, view: View
 
 def test_cards_show_same_commit_immediately(qtbot: QtBot, live: FakeCluster) -> None:
     """The cards agree as soon as all nodes have reported the same index."""
-    go_on(live, 20)
+    advance_cluster(live, 20)
     qtbot.addWidget(cards := NodeCards(view_of(live)))
 
     for node in NODES:

@@ -37,7 +37,7 @@ from helios_desktop.qt.timeline.export_dialog import MAX_COPIED, ExportDialog
 from helios_desktop.qt.view_context import ViewContext
 from helios_desktop.qt.widgets.base_save_dialog import default_path
 from helios_protocol.messages import PeerChange, ServerError
-from tests.core.timeline.streams import played
+from tests.core.timeline.streams import play_stream
 from tests.support.fakes import FakeCluster, show, strict_tasks
 from tests.support.journals import NS, scenario, write_journal
 from tests.support.qt import user
@@ -463,7 +463,7 @@ async def test_output_matches_cli_export(
     recording = tmp_path / "a.helios"
     dialog_csv = tmp_path / "window.csv"
     cli_csv = tmp_path / "command.csv"
-    observations, _texts = played([(name, 2) for name in ("added", "error", "Leader", "status", "removed")])
+    observations, _texts = play_stream([(name, 2) for name in ("added", "error", "Leader", "status", "removed")])
     write_journal(recording, observations)
     replay = await open_replay(recording, ClusterConfig("Test", (), Credentials()))
 

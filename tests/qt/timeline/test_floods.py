@@ -21,7 +21,7 @@ from helios_desktop.core.timeline.timeline import Timeline, read_timeline
 from helios_desktop.qt.timeline import loader
 from helios_desktop.qt.timeline.loader import Page, Pager
 from helios_protocol.timestamps import NS
-from tests.support.helios_days import record_days
+from tests.support.long_history import record_days
 
 MIDNIGHT_S = 20_000 * 86_400
 

@@ -22,7 +22,7 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_system.compat import IS_WINDOWS
 from tests.support.fakes import NS, START_S, FakeCluster, select_event, show, strict_tasks, view_of
 from tests.support.qt import user
-from tests.support.recordings import NODES, go_on, written
+from tests.support.recordings import NODES, advance_cluster, wait_until_written
 from tests.support.waiting import until
 
 
@@ -176,9 +176,9 @@ async def test_sliding_range_stops_while_paused(driver: PanelDriver) -> None:
 
 async def test_hidden_panel_provides_past_headline(driver: PanelDriver) -> None:
     driver.panel.hide()
-    go_on(driver.fake, 5, term=4)
+    advance_cluster(driver.fake, 5, term=4)
     driver.fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
-    go_on(driver.fake, 15, leader="node2", term=5, nodes=NODES[1:])
+    advance_cluster(driver.fake, 15, leader="node2", term=5, nodes=NODES[1:])
 
     driver.view.navigator.pause()
     await driver.tasks.wait()
@@ -190,8 +190,8 @@ async def test_hidden_panel_provides_past_headline(driver: PanelDriver) -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(IS_WINDOWS, reason="an open file cannot be moved")
 async def test_unreadable_history_is_not_healthy(recorded: FakeCluster, driver: PanelDriver, tmp_path: Path) -> None:
-    go_on(recorded, 5)
-    path = await written(recorded)
+    advance_cluster(recorded, 5)
+    path = await wait_until_written(recorded)
     show(driver.view, await open_replay(path, recorded.monitor.config))
     driver.view.navigator.select_time(driver.view.end_ns - NS)
     await until(lambda: driver.view.past and not driver.view.missing)
@@ -333,7 +333,7 @@ async def test_switching_cluster_clears_list(driver: PanelDriver) -> None:
 async def test_replay_respects_range_length(recorded: FakeCluster, driver: PanelDriver) -> None:
     driver.fake = recorded
     await driver.report_errors(range(200, 205))
-    show(driver.view, await open_replay(await written(recorded), recorded.monitor.config))
+    show(driver.view, await open_replay(await wait_until_written(recorded), recorded.monitor.config))
     assert await driver.listed_errors() == descending(204, 200)
 
     driver.panel.refresh()
@@ -351,7 +351,7 @@ async def test_replay_respects_range_length(recorded: FakeCluster, driver: Panel
 async def test_unreadable_journal_falls_back_to_memory(
     recorded: FakeCluster, driver: PanelDriver, tmp_path: Path
 ) -> None:
-    await asyncio.to_thread((await written(recorded)).rename, tmp_path / "moved")
+    await asyncio.to_thread((await wait_until_written(recorded)).rename, tmp_path / "moved")
     other_cluster = driver.fake
     driver.fake = recorded
     message = driver.header.message
@@ -378,9 +378,9 @@ async def test_step_through_incidents(driver: PanelDriver) -> None:
     navigator = driver.view.navigator
     for term, stable_s in ((4, 5), (6, 80), (8, 80)):
         fake.phase("node1", Phase.LIVE)
-        go_on(fake, stable_s, term=term)
+        advance_cluster(fake, stable_s, term=term)
         fake.phase("node1", Phase.BACKOFF, Cause.REFUSED, attempt=1)
-        go_on(fake, 15, leader="node2", term=term + 1, nodes=NODES[1:])
+        advance_cluster(fake, 15, leader="node2", term=term + 1, nodes=NODES[1:])
     driver.header.chips.choose(RowKind.FAULTS)
     await driver.refresh()
     keys = [incident.key for incident in panel.incidents()]
@@ -410,7 +410,7 @@ async def test_step_through_incidents(driver: PanelDriver) -> None:
 
     navigator.pause()
     before_ns = panel.page.rows[0].until_ns
-    go_on(fake, 10, leader="node2", term=9, nodes=NODES[1:])
+    advance_cluster(fake, 10, leader="node2", term=9, nodes=NODES[1:])
     await driver.refresh()
     assert panel.page.rows[0].until_ns > before_ns, "an ongoing fault is extended even while the rows are held"
 
@@ -420,9 +420,9 @@ async def test_previous_incident_skips_current(driver: PanelDriver) -> None:
     """Stepping back from an incident's second fault selects the preceding incident."""
     for stable_s in (5, 80, 10):  # the last two faults are one incident
         driver.fake.phase("node3", Phase.LIVE)
-        go_on(driver.fake, stable_s)
+        advance_cluster(driver.fake, stable_s)
         driver.fake.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
-        go_on(driver.fake, 20, nodes=NODES[:2])
+        advance_cluster(driver.fake, 20, nodes=NODES[:2])
     await driver.refresh()
     first, second = driver.panel.incidents()
     assert driver.rows.select(lambda row: row.fault is not None and row.at_ns > second.since_ns)

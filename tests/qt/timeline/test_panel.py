@@ -19,8 +19,8 @@ from helios_desktop.qt.timeline.row_delegate import elide_message
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.steps import loaded
-from tests.support.recordings import elect, go_on, replay_of_copy, written
+from tests.support.qt.steps import wait_for_timeline
+from tests.support.recordings import advance_cluster, elect, replay_of_copy, wait_until_written
 from tests.support.waiting import until
 
 
@@ -40,7 +40,7 @@ class WindowDriver:
 
     async def settle(self) -> None:
         """Wait for the rows to load."""
-        await loaded(self.window)
+        await wait_for_timeline(self.window)
 
     async def report_errors(self, texts: Iterable[str], node: str = "node2") -> None:
         """Report one error per text from `node`, and wait for the rows to load."""
@@ -190,7 +190,7 @@ async def test_multi_day_recording_has_day_heading(recorded_driver: WindowDriver
     monitor = recorded_driver.fake.monitor
     recorded_driver.fake.now_s += 2 * 3_600
     await recorded_driver.report_errors(["the next day"])
-    await written(recorded_driver.fake)
+    await wait_until_written(recorded_driver.fake)
 
     recorded_driver.window.view.navigator.open_file(await replay_of_copy(monitor))
     await recorded_driver.settle()
@@ -222,7 +222,7 @@ async def test_click_opens_inspector(driver: WindowDriver) -> None:
 @pytest.mark.slow
 async def test_arrow_keys_open_events_and_incidents(recorded_driver: WindowDriver) -> None:
     elect(recorded_driver.fake)
-    go_on(recorded_driver.fake, 3, leader="node2", term=5, nodes=("node2", "node3"))
+    advance_cluster(recorded_driver.fake, 3, leader="node2", term=5, nodes=("node2", "node3"))
     await recorded_driver.report_errors(["disk full"])
     recorded_driver.click("disk full")
     side = recorded_driver.window.panels.side

@@ -12,7 +12,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
-from tests.qt.graphs.sheet import column
+from tests.qt.graphs.pixels import column
 from tests.qt.window.two_clusters import name
 from tests.qt.window.two_clusters import window as window  # noqa: PLC0414 - a fixture
 from tests.support.fakes import FakeCluster, FakeHost

@@ -11,7 +11,7 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.steps import loaded
+from tests.support.qt.steps import wait_for_timeline
 from tests.support.waiting import until
 from tests.tools.gallery.painted import listening
 
@@ -30,7 +30,7 @@ async def window(window: MainWindow, recorded: FakeCluster) -> MainWindow:
 
 
 async def settle(window: MainWindow) -> None:
-    await loaded(window)
+    await wait_for_timeline(window)
     for _level in range(3):
         QApplication.sendPostedEvents()
 

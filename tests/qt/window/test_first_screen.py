@@ -17,10 +17,10 @@ from helios_desktop.qt.widgets.labels import ElidedLabel
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
-from tests.support.helios_days import Mood, record_days
+from tests.support.long_history import ClusterActivity, record_days
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn, latency_report, run
-from tests.support.qt.steps import arrived
+from tests.support.qt.graphs import ensure_drawn, latency_report, run
+from tests.support.qt.steps import wait_for_selection
 from tests.support.waiting import until
 
 
@@ -35,7 +35,7 @@ def font_scale(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) 
 def settle(window: MainWindow) -> None:
     for _level in range(4):
         window.throttle.refresh()
-        drawn(window.panels.charts)
+        ensure_drawn(window.panels.charts)
         QApplication.sendPostedEvents()
 
 
@@ -87,7 +87,7 @@ async def test_no_label_or_value_is_cut_or_covered(window: MainWindow, count: in
         window.resize(*size)
         steps[step]()
         if step == "selected time":
-            await arrived(window)
+            await wait_for_selection(window)
         assert panels.side.isHidden() is (step == "present")
         settle(window)
         parts = (
@@ -143,7 +143,7 @@ async def test_a_change_is_announced_once(
     window.throttle.refresh()
     assert ["node2 is leader" in text for text in announcements] == [False, True]
     user.press(window, "Ctrl+P")
-    await arrived(window)
+    await wait_for_selection(window)
     assert [text.partition(".")[0] for text in announcements[2:]] == ["The cluster was healthy"], (
         "but not that it was loading"
     )
@@ -159,7 +159,7 @@ async def test_a_change_is_announced_once(
     ],
 )
 async def test_recording_opens_in_full_and_click_selects_time(
-    window: MainWindow, tmp_path: Path, mood: Mood, headline: str
+    window: MainWindow, tmp_path: Path, mood: ClusterActivity, headline: str
 ) -> None:
     await record_days(tmp_path / "night", 1_700_000_000, 90, lambda _second: mood)
     replay, _warning = await RecordingLoader(tmp_path).open(tmp_path / "night", 0)
@@ -176,8 +176,8 @@ async def test_recording_opens_in_full_and_click_selects_time(
     charts.choose_latency("append_entries", "min")
     settle(window)
     assert header.headline == summary
-    user.click(charts, drawn(charts).drawn[0].area.center().toPoint())
-    await arrived(window)
+    user.click(charts, ensure_drawn(charts).drawn[0].area.center().toPoint())
+    await wait_for_selection(window)
     assert 400 <= (window.view.state.nodes["node1"].commit_index or 0) <= 550
     assert ("Latency peaked" in header.headline.sentence) is False
     assert charts.range.is_whole is True

@@ -16,8 +16,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.incidents import incident_of
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn, place
-from tests.support.qt.steps import arrived, click_time, loaded
+from tests.support.qt.graphs import ensure_drawn, pixel_at_time
+from tests.support.qt.steps import click_time, wait_for_selection, wait_for_timeline
 from tests.support.waiting import until
 
 
@@ -28,8 +28,8 @@ async def window(window: MainWindow, recorded: FakeCluster) -> MainWindow:
     recorded.frame("node2", "snapshot", {"index": 2_000})
     recorded.wait(2)
     show(window.view, recorded.monitor)
-    await loaded(window)
-    drawn(window.panels.charts)
+    await wait_for_timeline(window)
+    ensure_drawn(window.panels.charts)
     return window
 
 
@@ -48,7 +48,7 @@ async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, re
     panels.charts.range.select(START_S, recorded.now_s)
     panels.charts.enlarge("latency")
     user.click(panels.nodes.cards["node2"])
-    await loaded(window)
+    await wait_for_timeline(window)
     assert panels.timeline.query.filter.nodes == frozenset({"node2"})
     assert header.nodes.text() == "node2"
     click_row(window, "snapshot")
@@ -56,7 +56,7 @@ async def test_one_escape_resets_all_but_the_typed_filter(window: MainWindow, re
     assert window.view.nav_state == NavigationState(window.view.navigator.shown)
     assert header.search.text() == "-type:error"
     assert panels.timeline.query == Query(filter=header.filter)
-    assert len(drawn(panels.charts).drawn) == 2
+    assert len(ensure_drawn(panels.charts).drawn) == 2
     assert panels.side.isVisible() is False
     assert panels.timeline.rows.current is None
 
@@ -69,7 +69,7 @@ async def test_double_click_clears_range_with_incident_open(window: MainWindow, 
     before = window.panels.timeline.query
     window.view.navigator.open_incident(incident, incident.worst_ns)
     assert window.panels.timeline.query == before != Query()
-    user.double_click(charts, place(charts, incident.worst_ns / NS, 120))
+    user.double_click(charts, pixel_at_time(charts, incident.worst_ns / NS, 120))
     assert window.panels.timeline.query == Query()
     assert window.view.is_present is True
 
@@ -83,7 +83,7 @@ async def test_click_in_fault_selects_its_row(window: MainWindow, recorded: Fake
     rows.point(recorded.now_ns - 3 * NS)
     assert rows.delegate.pointed == rows.selected_rows()[0].key
     click_time(window, START_S + 5)
-    await arrived(window)
+    await wait_for_selection(window)
     assert rows.current is None
 
 

@@ -16,11 +16,11 @@ from helios_desktop.qt.playback.save_dialog import SaveDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.qt.graphs import drawn, lane_y, place, tip
+from tests.support.qt.graphs import ensure_drawn, hover_tooltip, lane_y, pixel_at_time
 from tests.support.qt.simulated import FakeDemoCluster
-from tests.support.qt.steps import arrived, click_event, loaded
-from tests.support.qt.user import choose_action, click, click_link, links, opened, press
-from tests.support.recordings import NODES, events_of, go_on, open_recorder, written
+from tests.support.qt.steps import click_event, wait_for_selection, wait_for_timeline
+from tests.support.qt.user import choose_action, click, click_link, links, press, wait_for_child
+from tests.support.recordings import NODES, advance_cluster, events_of, open_recorder, wait_until_written
 from tests.support.waiting import until
 
 
@@ -58,7 +58,7 @@ def close_title(window: MainWindow) -> str:
 
 async def visit(window: MainWindow, incident: Incident) -> None:
     window.view.navigator.open_incident(incident)
-    await arrived(window)
+    await wait_for_selection(window)
     window.throttle.refresh()
 
 
@@ -67,7 +67,7 @@ async def healed_cluster(window: MainWindow, tmp_path: Path) -> FakeDemoCluster:
     """Show a partition that is over. The request has its first version, as an alert does."""
     cluster, incident = await cut_off(tmp_path / "demo.journal")
     await heal(cluster)
-    await written(cluster.fake)
+    await wait_until_written(cluster.fake)
     show(window.view, cluster.fake.monitor)
     window.panels.charts.shown.choose(["lag"])
     await window.panels.charts.tasks.wait()
@@ -178,7 +178,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(window: Mai
     await cluster.fake.monitor.close_recording()
     later = FakeCluster(start_s=later_s, appender=await open_recorder(path, later_s))
     later.go_live()
-    await written(later)
+    await wait_until_written(later)
     show(window.view, later.monitor)
     await visit(window, incident)
     assert "was partitioned" in window.panels.header.headline.text
@@ -251,7 +251,7 @@ async def test_alert_for_ended_fault_opens_worst_moment(window: MainWindow) -> N
 async def test_ongoing_incident_resets_zoom_and_updates(window: MainWindow) -> None:
     cluster, incident = await cut_off(None)
     show(window.view, cluster.fake.monitor)
-    drawn(window.panels.charts).setFocus()
+    ensure_drawn(window.panels.charts).setFocus()
     press(window, "+, Shift+Left")
     window.view.navigator.open_incident(incident)
     assert window.panels.charts.range.selected is None
@@ -277,7 +277,7 @@ async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> 
     cluster, incident = await cut_off(None)
     show(window.view, cluster.fake.monitor)
     QApplication.processEvents()
-    charts = drawn(window.panels.charts)
+    charts = ensure_drawn(window.panels.charts)
     QApplication.processEvents()
     spy = QSignalSpy(charts.updated)
     window.view.navigator.open_incident(incident)
@@ -290,13 +290,13 @@ async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> 
 async def test_side_panel_adds_incident_graph(window: MainWindow) -> None:
     cluster, _incident = await cut_off(None)
     show(window.view, cluster.fake.monitor)
-    charts = drawn(window.panels.charts)
+    charts = ensure_drawn(window.panels.charts)
     text = window.panels.why.text
     choose_action(window.commands["verdict.why"])
     assert charts.shown.keys == ["latency", "commit_rate"]
     assert "graph:commit_rate" not in links(text)
     click_link(text, "graph:lag")
-    assert [graph.definition.key for graph in drawn(charts).graphs] == ["latency", "commit_rate", "lag"]
+    assert [graph.definition.key for graph in ensure_drawn(charts).graphs] == ["latency", "commit_rate", "lag"]
     assert "graph:lag" not in links(text)
 
 
@@ -304,8 +304,8 @@ async def test_side_panel_adds_incident_graph(window: MainWindow) -> None:
 async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
     cluster, _incident = await cut_off(None)
     show(window.view, cluster.fake.monitor)
-    await loaded(window)
-    charts = drawn(window.panels.charts)
+    await wait_for_timeline(window)
+    charts = ensure_drawn(window.panels.charts)
     assert not charts.drawn[0].style.markers
     choose_action(window.commands["verdict.why"])
     QApplication.sendPostedEvents()
@@ -320,8 +320,8 @@ async def test_bar_band_and_marks_have_tooltips(window: MainWindow) -> None:
         (band.since_ns, plot_y, band.text),
         *((marker.at_ns, plot_y, marker.text) for marker in style.markers),
     ):
-        assert " ".join(phrase.split()) in " ".join(tip(charts, place(charts, at_ns / NS, y)).split())
-    assert "partitioned" not in tip(charts, place(charts, bar.since_ns / NS - 3, bar_y))
+        assert " ".join(phrase.split()) in " ".join(hover_tooltip(charts, pixel_at_time(charts, at_ns / NS, y)).split())
+    assert "partitioned" not in hover_tooltip(charts, pixel_at_time(charts, bar.since_ns / NS - 3, bar_y))
 
 
 @pytest.mark.slow
@@ -331,7 +331,7 @@ async def test_report_covers_incident_not_zoom(window: MainWindow, recorded: Fak
     window.view.navigator.open_incident(incident, incident.worst_ns)
     assert window.panels.charts.range.selected is not None
     choose_action(window.commands["recording.report"])
-    dialog = await opened(window, SaveDialog)
+    dialog = await wait_for_child(window, SaveDialog)
     assert [button.text() for button in dialog.spans.buttons() if button.isChecked()] == ["Around this incident"]
     dialog.reject()
 
@@ -341,7 +341,7 @@ async def test_incident_replaces_the_open_node_and_the_selected_event(
     window: MainWindow, recorded: FakeCluster
 ) -> None:
     show(window.view, recorded.monitor)
-    (loss_event,) = events_of(await written(recorded), "leader_lost")
+    (loss_event,) = events_of(await wait_until_written(recorded), "leader_lost")
     (incident,) = recorded.monitor.state.open_incidents
     card = window.panels.nodes.cards["node2"]
     await click_event(window, loss_event)
@@ -358,35 +358,35 @@ async def test_why_follows_the_health_and_the_selected_time(window: MainWindow, 
     title = window.panels.side.title
     text = window.panels.why.text
     choose_action(window.commands["verdict.why"])
-    await loaded(window)
+    await wait_for_timeline(window)
     assert title.text() == "Why the cluster is healthy"
     for node in NODES:
         live.phase(node, Phase.BACKOFF, Cause.TIMEOUT)
     live.wait(42)
-    await loaded(window)
+    await wait_for_timeline(window)
     assert title.text() == "Why the health is unknown"
     assert ("What to do" in text.plain_text) is True
     click(window.panels.header.pause)
     assert close_title(window) == "Close the selected time"
-    await loaded(window)
+    await wait_for_timeline(window)
     assert title.text() == "Why the health was unknown"
     assert ("What to do" in text.plain_text) is False
     window.view.navigator.select_time(START_S * NS)
-    await loaded(window)
+    await wait_for_timeline(window)
     assert title.text() == "Nothing was recorded"
 
 
 @pytest.mark.slow
 async def test_shown_incident_ends_and_links_to_next(window: MainWindow, live: FakeCluster) -> None:
-    go_on(live, 30, nodes=("node1", "node2"))
+    advance_cluster(live, 30, nodes=("node1", "node2"))
     show(window.view, live.monitor)
     (first,) = live.monitor.state.open_incidents
     text = window.panels.why.text
     window.view.navigator.open_incident(first)
-    await loaded(window)
-    go_on(live, 120)
-    go_on(live, 30, nodes=("node1", "node3"))
-    await loaded(window)
+    await wait_for_timeline(window)
+    advance_cluster(live, 120)
+    advance_cluster(live, 30, nodes=("node1", "node3"))
+    await wait_for_timeline(window)
     assert window.panels.why.title.startswith("node3 was not responding")
     assert "Impact on writes" in text.plain_text
     click_link(text, "incident:")
@@ -395,21 +395,21 @@ async def test_shown_incident_ends_and_links_to_next(window: MainWindow, live: F
 
 @pytest.mark.slow
 async def test_why_explains_headline_after_other_incident(window: MainWindow, live: FakeCluster) -> None:
-    go_on(live, 30, nodes=("node1", "node2"))
+    advance_cluster(live, 30, nodes=("node1", "node2"))
     show(window.view, live.monitor)
     window.view.navigator.open_incident(live.monitor.state.open_incidents[0])
-    go_on(live, 120)
+    advance_cluster(live, 120)
     window.panels.show_why()
     assert window.panels.side.title.text() == "Why the cluster is healthy"
 
 
 @pytest.mark.slow
 async def test_open_incident_is_named_when_headline_changes(window: MainWindow, live: FakeCluster) -> None:
-    go_on(live, 30, nodes=("node1", "node2"))
+    advance_cluster(live, 30, nodes=("node1", "node2"))
     show(window.view, live.monitor)
     window.view.navigator.open_incident(live.monitor.state.open_incidents[0])
     live.wait(30)
-    await loaded(window)
+    await wait_for_timeline(window)
     assert "node3" not in window.panels.header.headline.text
     assert window.panels.why.title.startswith("node3 ")
 
@@ -417,17 +417,17 @@ async def test_open_incident_is_named_when_headline_changes(window: MainWindow, 
 @pytest.mark.slow
 async def test_latency_spike_has_labelled_band_but_no_bar(window: MainWindow, live: FakeCluster) -> None:
     for average_ms in (2, 2, 2, 2, 90, 90, 2):
-        go_on(live, 5)
+        advance_cluster(live, 5)
         stats = {"count": 9, "avg_value_ms": average_ms, "min_value_ms": 1, "max_value_ms": 99}
         live.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
     show(window.view, live.monitor)
-    await loaded(window)
+    await wait_for_timeline(window)
 
-    charts = drawn(window.panels.charts)
+    charts = ensure_drawn(window.panels.charts)
     plot_y = round(charts.drawn[0].area.center().y()) + 7  # beside the grid line
-    inside = place(charts, live.now_s - 7, plot_y)
-    outside = place(charts, live.now_s - 22, plot_y)
+    inside = pixel_at_time(charts, live.now_s - 7, plot_y)
+    outside = pixel_at_time(charts, live.now_s - 22, plot_y)
     picture = charts.grab().toImage()
     assert picture.pixel(inside) != picture.pixel(outside)
-    assert "rose to 90" in tip(charts, inside)
-    assert tip(charts, place(charts, live.now_s - 7, 8)).startswith("node1: leader")
+    assert "rose to 90" in hover_tooltip(charts, inside)
+    assert hover_tooltip(charts, pixel_at_time(charts, live.now_s - 7, 8)).startswith("node1: leader")

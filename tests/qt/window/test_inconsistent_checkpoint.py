@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.core.cluster.checkpoints import relayed
+from tests.core.cluster.checkpoints import relay_checkpoint
 from tests.core.cluster.mutations import SOURCES, mutated, real
 from tests.support.fakes import show
 
@@ -14,7 +14,11 @@ async def test_window_shows_a_mutated_checkpoint(source: str, window: MainWindow
     state = real(source)[1]
     for change, checkpoint in mutated(state, numbers=False):
         # Reports are many, and the fold reads all of them.
-        if "/report/" not in change and "/memory/" not in change and (monitor := relayed(state, checkpoint)).is_relayed:
+        if (
+            "/report/" not in change
+            and "/memory/" not in change
+            and (monitor := relay_checkpoint(state, checkpoint)).is_relayed
+        ):
             show(window.view, monitor)
             window.throttle.refresh()
             window.grab()

@@ -20,9 +20,9 @@ from helios_desktop.qt.window.layout import (
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
 from tests.support.fakes import FakeCluster, show
-from tests.support.qt.graphs import drawn
+from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.user import choose_action, click
-from tests.support.recordings import go_on
+from tests.support.recordings import advance_cluster
 from tests.support.waiting import until
 from tests.tools.gallery.clusters import GalleryCluster, elected
 from tests.tools.gallery.stage import staged
@@ -108,7 +108,7 @@ async def test_node_lanes_follow_height_until_overridden(watching: MainWindow, h
     action = watching.commands["graphs.lanes"]
     for count in counts:
         QApplication.sendPostedEvents()
-        assert len(drawn(charts).node_lanes) == count
+        assert len(ensure_drawn(charts).node_lanes) == count
         assert len(charts.lanes.shown) == (count or 2)
         assert charts.drawn[0].area.top() > charts.lanes_px
         assert charts.drawn[0].area.height() >= FIRST_GRAPH_PX
@@ -123,7 +123,7 @@ async def test_graph_list_needs_metrics_and_space(watching: MainWindow, live: Fa
     QApplication.sendPostedEvents()
     assert not panels.graph_list.isVisible()
     live.frame("node1", "custom_metrics", {f"queue_{number}": {"type": "gauge", "value": 1} for number in range(40)})
-    go_on(live, 15)
+    advance_cluster(live, 15)
     watching.throttle.refresh()
     assert panels.graph_list.isVisible()
     click(panels.nodes.cards["node1"])
@@ -200,6 +200,6 @@ async def test_tall_window_adds_spacing(watching: MainWindow) -> None:
         watching.resize(1_366, height)
         QApplication.sendPostedEvents()
         panels.nodes.refresh()
-        charts = drawn(panels.charts)
+        charts = ensure_drawn(panels.charts)
         gaps.append(charts.drawn[0].area.top() - len(charts.lanes.shown) * dimensions_for(1_366).lane)
     assert gaps[0] == gaps[2] < gaps[1]

@@ -35,8 +35,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
 from tests.support.qt.connection_checks import pass_all
 from tests.support.qt.graphs import stack
-from tests.support.qt.steps import arrived, loaded, manage
-from tests.support.qt.user import choose_action, click, fill, opened, press, turn_wheel
+from tests.support.qt.steps import choose_cluster_action, wait_for_selection, wait_for_timeline
+from tests.support.qt.user import choose_action, click, fill, press, turn_wheel, wait_for_child
 from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 from tests.support.window import main_window
@@ -74,7 +74,7 @@ async def test_saved_clusters_prompt_for_missing_password(
     report_saved_clusters(host)
     assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
     click(window.start_page.saved_clusters[0])
-    dialog = await opened(window, ConnectDialog)
+    dialog = await wait_for_child(window, ConnectDialog)
     assert dialog.form.address.text() == "https://gw.example.com"
     assert dialog.form.username.text() == "ops"
     dialog.form.password.setText("pw")
@@ -120,8 +120,8 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
     report_saved_clusters(host)
-    manage(window, 0, "Edit")
-    dialog = await opened(window, ConnectDialog)
+    choose_cluster_action(window, 0, "Edit")
+    dialog = await wait_for_child(window, ConnectDialog)
     dialog.form.token.setText("abc")
     dialog.accept()
     await until(window.start_page.demo.isEnabled)
@@ -144,7 +144,7 @@ async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWi
 
 async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: MainWindow) -> None:
     click(window.start_page.connect_)
-    dialog = await opened(window, ConnectDialog)
+    dialog = await wait_for_child(window, ConnectDialog)
     assert not window.start_page.demo.isEnabled()
     dialog.reject()
     await until(window.start_page.demo.isEnabled)
@@ -152,7 +152,7 @@ async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: Main
 
 async def test_a_link_fills_in_the_address_and_does_not_connect(window: MainWindow, host: FakeHost) -> None:
     window.follow_link("helios://gw1.example:8443")
-    dialog = await opened(window, ConnectDialog)
+    dialog = await wait_for_child(window, ConnectDialog)
     assert dialog.form.address.text() == "gw1.example:8443"
     assert dialog.form.username.text() == ""
     assert dialog.form.password.text() == ""
@@ -183,7 +183,7 @@ async def test_refused_login_reopens_prefilled_dialog(watching: MainWindow, live
     live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     await until(watching.panels.banner.isVisible)
     click(watching.panels.banner.log_in)
-    dialog = await opened(watching, ConnectDialog)
+    dialog = await wait_for_child(watching, ConnectDialog)
     assert dialog.form.address.text() == "http://127.0.0.1:8080"
     assert dialog.form.username.text() == "admin"
     assert dialog.form.password.text() == ""
@@ -258,7 +258,7 @@ async def test_demo_panel_needs_own_gateway(
 @pytest.mark.slow
 async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, live: FakeCluster) -> None:
     press(watching, "Ctrl+P")
-    await arrived(watching)
+    await wait_for_selection(watching)
     assert watching.panels.header.pause.text() == "Go live"
     live.now_s += 10
     for node in ("node1", "node2", "node3"):
@@ -286,7 +286,7 @@ async def test_live_state_is_always_visible(watching: MainWindow, live: FakeClus
         live.now_s += 0.1
         live.frame("node1", "peer_change", {"event_type": "updated", "peer_id": f"peer{number}"})
     timeline.header.chips.choose(*(RowKind if held == "messages" else ()))
-    await loaded(watching)
+    await wait_for_timeline(watching)
     watching.grab()
     rows = timeline.rows
     turn_wheel(stack(panels.charts).viewport() if held == "graphs" else rows.viewport(), 1 if held == "graphs" else -1)
@@ -295,7 +295,7 @@ async def test_live_state_is_always_visible(watching: MainWindow, live: FakeClus
     axis = panels.charts.visible_ns()
 
     stop_all(live)
-    await loaded(watching)
+    await wait_for_timeline(watching)
     assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
     assert all(card.card.is_lost for card in panels.nodes.cards.values())
     if held == "graphs":
@@ -316,7 +316,7 @@ async def test_live_state_is_always_visible(watching: MainWindow, live: FakeClus
 async def test_pause_shows_current_health_colour(watching: MainWindow, live: FakeCluster) -> None:
     header = watching.panels.header
     click(header.pause)
-    await arrived(watching)
+    await wait_for_selection(watching)
     stop_all(live)
     watching.throttle.refresh()
     assert header.headline.text == "The cluster was healthy"
@@ -504,7 +504,7 @@ async def test_close_hides_window_and_allows_exit(window: MainWindow) -> None:
 
 async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow) -> None:
     click(window.start_page.connect_)
-    await opened(window, ConnectDialog)
+    await wait_for_child(window, ConnectDialog)
     window.close()
     await window.shut_down()
     assert open_dialog(window) is None
@@ -570,11 +570,11 @@ async def test_macos_application_menu_roles(window: MainWindow) -> None:
 async def test_settings_list_newly_saved_cluster(window: MainWindow, host: FakeHost) -> None:
     host.settings.watch(host.saved_clusters.path)
     choose_action(window.commands["settings.show"])
-    press(await opened(window, SettingsDialog), "Esc")
+    press(await wait_for_child(window, SettingsDialog), "Esc")
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     await until(lambda: len(window.start_page.saved_clusters) == 1)
     choose_action(window.commands["settings.show"])
-    dialog = await opened(window, SettingsDialog)
+    dialog = await wait_for_child(window, SettingsDialog)
     (add,) = dialog.rows["alerts", "clusters"].findChildren(QComboBox)
     assert add.findText("prod") > 0
     assert dialog.findChildren(AlertTest)[0].isVisible()
@@ -585,7 +585,7 @@ async def test_without_a_keyring_only_the_password_is_asked_for(window: MainWind
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     report_saved_clusters(host)
     click(window.start_page.saved_clusters[0])
-    dialog = await opened(window, PasswordDialog)
+    dialog = await wait_for_child(window, PasswordDialog)
     assert dialog.text.text() == "Password for ops:"
     assert host.configs == []
     fill(dialog.secret, "pw")

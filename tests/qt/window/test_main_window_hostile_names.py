@@ -11,7 +11,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
-from tests.support.qt.steps import loaded
+from tests.support.qt.steps import wait_for_timeline
 from tests.support.qt.user import choose_action, click_row
 
 PICTURE = "<img src='//host/share/a.png'>"
@@ -53,7 +53,7 @@ async def test_names_are_not_parsed_as_markup(fake: FakeCluster, window: MainWin
     graphs = window.panels.charts
     timeline = window.panels.timeline
     timeline.header.chips.choose(*RowKind)
-    await loaded(window)
+    await wait_for_timeline(window)
     graphs.selection.show(list(graphs.selection.titles))
     choose_action(window.commands["verdict.why"])
     click_row(timeline.rows, timeline.model.index(0, 0))

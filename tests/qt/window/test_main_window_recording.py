@@ -10,7 +10,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
 from tests.support.fakes import NS, FakeCluster, RecordingMonitor, show
 from tests.support.qt.user import click
-from tests.support.recordings import journal, written
+from tests.support.recordings import record_failover, wait_until_written
 
 
 def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
@@ -21,8 +21,8 @@ def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
 
 @pytest.mark.slow
 async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path) -> None:
-    fake = await journal(tmp_path / "demo.journal")
-    await written(fake)
+    fake = await record_failover(tmp_path / "demo.journal")
+    await wait_until_written(fake)
     show(window.view, fake.monitor)
     assert window.panels.header.live.toolTip().endswith(f"kB recorded in {tmp_path / 'demo.journal'}")
     await fake.monitor.close_recording()

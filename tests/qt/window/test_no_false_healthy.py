@@ -11,7 +11,7 @@ from helios_desktop.core.recordings.loader import RecordingLoader
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, show
 from tests.support.qt.graphs import run
-from tests.support.recordings import begin, written
+from tests.support.recordings import start_recorded_cluster, wait_until_written
 from tests.support.reports import report
 from tests.support.waiting import until
 
@@ -29,13 +29,13 @@ async def headline_of(window: MainWindow, path: Path) -> str:
     "headline", ["No incident", "No data for", "A connection was down once", "Latency rose sharply"]
 )
 async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Path, headline: str) -> None:
-    fake = await begin(path := tmp_path / "a.journal")
+    fake = await start_recorded_cluster(path := tmp_path / "a.journal")
     fake.go_live()
     run(fake, 30)
     match headline:
         case "No data for":
             await fake.monitor.close_recording()
-            fake = await begin(path, fake.now_s + 600)
+            fake = await start_recorded_cluster(path, fake.now_s + 600)
             fake.go_live()
         case "A connection was down once":
             fake.phase("node3", Phase.BACKOFF, Cause.REFUSED, attempt=1)
@@ -51,7 +51,7 @@ async def test_headline_of_recording_and_report(window: MainWindow, tmp_path: Pa
 
 
 async def test_file_without_events_is_analysed_on_open(window: MainWindow, recorded: FakeCluster) -> None:
-    path = await written(recorded)
+    path = await wait_until_written(recorded)
     await recorded.monitor.close_recording()
     expected = await headline_of(window, path)
     show(window.view, None)

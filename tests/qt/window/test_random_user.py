@@ -18,10 +18,10 @@ from tests.qt.window.random_user import RandomUser
 from tests.support.examples import IS_FUZZING
 from tests.support.fakes import NS, FakeHost
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn
+from tests.support.qt.graphs import ensure_drawn
 from tests.support.qt.simulated import FakeDemoCluster
-from tests.support.qt.steps import loaded
-from tests.support.recordings import open_recorder, written
+from tests.support.qt.steps import wait_for_timeline
+from tests.support.recordings import open_recorder, wait_until_written
 from tests.support.waiting import until
 from tests.support.window import main_window
 
@@ -36,10 +36,10 @@ async def appearance(window: MainWindow) -> dict[str, object]:
     panels = window.panels
     charts = window.panels.charts
     timeline = window.panels.timeline
-    await loaded(window)
+    await wait_for_timeline(window)
     await until(lambda: charts._loader.first_ns)
     charts.redraw()  # a calm cluster is drawn only every few seconds
-    await until(lambda: not drawn(charts).is_loading)
+    await until(lambda: not ensure_drawn(charts).is_loading)
     dialog = timeline.open_export()
     assert dialog is not None
     await until(lambda: dialog.preview.toPlainText() and dialog.counts[0].text())
@@ -93,14 +93,14 @@ async def test_going_live_undoes_any_order_of_clicks(
                 if number % 15 == 0:
                     person.note(await stop_or_start_a_node(cluster, dice))
                 if dice.random() < 0.5:  # the other actions meet a window that is still loading
-                    await loaded(window)
+                    await wait_for_timeline(window)
                 await person.act()
             takes_escape = window.view.is_covered or isinstance(window.focusWidget(), QLineEdit)
             await person.press("Ctrl+L" if takes_escape else dice.choice(("Esc", "Ctrl+L")))
             user.point(window.panels.header.cluster)
             await asyncio.sleep(0)
             await cluster.run(6)
-            await written(cluster.fake)
+            await wait_until_written(cluster.fake)
             async with main_window(host, qapp, settings) as fresh:
                 actual = await appearance(window)
                 fresh.view.navigator.show(open_cluster)

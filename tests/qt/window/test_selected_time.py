@@ -20,10 +20,17 @@ from helios_desktop.qt.playback.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
-from tests.support.qt.graphs import drawn, lane_y, latency_report, legend, place
-from tests.support.qt.steps import arrived, click_event, click_time, loaded
-from tests.support.qt.user import click, click_link, click_row, fill, opened, press
-from tests.support.recordings import NODES, begin, elect, events_of, go_on, written
+from tests.support.qt.graphs import ensure_drawn, lane_y, latency_report, legend, pixel_at_time
+from tests.support.qt.steps import click_event, click_time, wait_for_selection, wait_for_timeline
+from tests.support.qt.user import click, click_link, click_row, fill, press, wait_for_child
+from tests.support.recordings import (
+    NODES,
+    advance_cluster,
+    elect,
+    events_of,
+    start_recorded_cluster,
+    wait_until_written,
+)
 from tests.support.waiting import until
 
 
@@ -41,14 +48,14 @@ async def watch(window: MainWindow, fake: FakeCluster) -> None:
     window.view.set_appearance(DARK, TimeStyle.UTC)
     window.resize(1_280, 800)
     show(window.view, fake.monitor)
-    await loaded(window)
+    await wait_for_timeline(window)
 
 
 @pytest.fixture
 async def minute(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluster]:
-    fake = await begin(tmp_path / "minute.journal")
+    fake = await start_recorded_cluster(tmp_path / "minute.journal")
     await watch(window, fake)
-    await written(fake)
+    await wait_until_written(fake)
     yield fake
     await fake.monitor.close_recording()
 
@@ -62,8 +69,8 @@ def seen(window: MainWindow) -> tuple[str, str, str]:
 
 async def lose_leader(window: MainWindow, fake: FakeCluster) -> None:
     elect(fake)
-    go_on(fake, 20, leader="node2", term=5, nodes=NODES[1:])
-    await loaded(window)
+    advance_cluster(fake, 20, leader="node2", term=5, nodes=NODES[1:])
+    await wait_for_timeline(window)
 
 
 @pytest.mark.slow
@@ -77,7 +84,7 @@ async def test_panels_show_selected_time_and_dim_on_load(window: MainWindow) -> 
     assert [effect.isEnabled() for effect in dimming] == [True, True]
     assert legend(panels.charts)[0][1] == "at 22:13:40"
     assert panels.nodes.height() == height
-    await arrived(window)
+    await wait_for_selection(window)
     assert seen(window) == ("The cluster was healthy", "Leader", "720")
     assert [effect.isEnabled() for effect in dimming] == [False, False]
     assert "5 ms" in [row[1] for row in legend(panels.charts)]
@@ -88,7 +95,7 @@ async def test_panels_show_selected_time_and_dim_on_load(window: MainWindow) -> 
     click_time(window, START_S + 40)
     assert seen(window)[2] == "720"
     assert ("720" in panels.node.text.plain_text) is True
-    await arrived(window)
+    await wait_for_selection(window)
     assert "740" in panels.node.text.plain_text
     press(window, "Esc")
     assert seen(window) == ("Healthy", "Leader", "760")
@@ -115,7 +122,7 @@ async def test_rapid_clicks_load_only_last_off_ui_thread(window: MainWindow, mon
     for second in (20, 40, 30):
         click_time(window, START_S + second)
     may_end.set()
-    await arrived(window)
+    await wait_for_selection(window)
     assert shown_times == [30]
     assert len(threads) == 2
 
@@ -133,8 +140,8 @@ async def test_rapid_clicks_load_only_last_off_ui_thread(window: MainWindow, mon
 async def test_without_journal_history_has_only_graphs(window: MainWindow, fake: FakeCluster) -> None:
     await watch(window, fake)
     click(window.panels.header.pause)
-    go_on(fake, 10)
-    await loaded(window)
+    advance_cluster(fake, 10)
+    await wait_for_timeline(window)
     window.panels.charts.pin_at(window.view.now_ns)
     assert window.view.missing == ""
     assert seen(window) == ("The cluster was healthy", "Leader", "760")
@@ -161,16 +168,16 @@ async def test_top_bar_and_ongoing_fault_stay_live(window: MainWindow, minute: F
     header = window.panels.header
     timeline = window.panels.timeline
     click_time(window, START_S + 20)
-    await arrived(window)
-    visible_ns = drawn(window.panels.charts).visible_ns()
+    await wait_for_selection(window)
+    visible_ns = ensure_drawn(window.panels.charts).visible_ns()
     assert header.live.text() == "Now: Healthy"
     await lose_leader(window, minute)
     assert header.live.text() == "Now: node1 is not responding"
     assert header.live.property("health") == "degraded"
     assert seen(window)[0] == "The cluster was healthy"
-    assert drawn(window.panels.charts).visible_ns() == visible_ns
+    assert ensure_drawn(window.panels.charts).visible_ns() == visible_ns
     click(timeline.header.newer)
-    await loaded(window)
+    await wait_for_timeline(window)
     number = next(number for number, line in enumerate(timeline.model.lines) if line.row.fault)
     click_row(timeline.rows, timeline.model.index(number))
     assert window.view.is_present is True
@@ -184,27 +191,27 @@ async def test_pause_names_fault_from_hidden_timeline(window: MainWindow, minute
     await until(lambda: not window.panels.timeline.isVisible())
     await lose_leader(window, minute)
     press(window, "Ctrl+P")
-    await loaded(window)
+    await wait_for_timeline(window)
     assert "node1" in window.panels.header.headline.text
 
 
 @pytest.mark.slow
 async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: FakeCluster) -> None:
     for _second in range(30):
-        go_on(minute, 1)
+        advance_cluster(minute, 1)
         minute.frame("node2", "error", {"error": "disk full"})
-    await loaded(window)
+    await wait_for_timeline(window)
     rows = window.panels.timeline.rows
     model = window.panels.timeline.model
     click_row(rows, model.index(next(at for at, line in enumerate(model.lines) if "30 times" in line.row.text)))
     inside = {line.row.at_ns // NS - START_S: at for at, line in enumerate(model.lines) if line.is_inside}
     assert list(inside) == list(range(90, 60, -1))
     click_row(rows, model.index(inside[75]))
-    await arrived(window)
+    await wait_for_selection(window)
     event = window.panels.inspector.shown
     assert event is not None
     assert event.at_ns == window.view.now_ns == (START_S + 75) * NS
-    await loaded(window)
+    await wait_for_timeline(window)
     assert [row.at_ns for row in rows.selected_rows()] == [event.at_ns]
 
 
@@ -212,21 +219,21 @@ async def test_expanded_flood_has_each_of_its_rows(window: MainWindow, minute: F
 async def test_cards_have_the_reports_that_arrived_together(window: MainWindow, minute: FakeCluster) -> None:
     """A click snaps to a sample, and so lands before the tick that would bring the other nodes' figures."""
     at_ns = minute.monitor.now_ns()
-    go_on(minute, 2)
+    advance_cluster(minute, 2)
     window.panels.charts.pin_at(at_ns)
-    await arrived(window)
+    await wait_for_selection(window)
     values = [{value.label: value.text for value in card.card.values} for card in window.panels.nodes.cards.values()]
     assert [(card_values["Commit"], card_values["Lag"]) for card_values in values] == [("760", "0")] * 3
 
 
 @pytest.mark.slow
 async def test_new_leader_has_no_latency_from_its_time_as_follower(window: MainWindow, minute: FakeCluster) -> None:
-    go_on(minute, 1, leader="node2", term=5)
+    advance_cluster(minute, 1, leader="node2", term=5)
     at_ns = minute.monitor.now_ns()
-    go_on(minute, 10, leader="node2", term=5)
-    await loaded(window)
+    advance_cluster(minute, 10, leader="node2", term=5)
+    await wait_for_timeline(window)
     window.panels.charts.pin_at(at_ns)
-    await arrived(window)
+    await wait_for_selection(window)
     assert window.view.health.leader == "node2"
     assert {row[0]: row[1] for row in legend(window.panels.charts)}["node2"] == "leader"
 
@@ -238,7 +245,7 @@ async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainW
     for node in NODES:
         minute.phase(node, Phase.CLOSED, Cause.ASKED)
     minute.wait(40)
-    await loaded(window)
+    await wait_for_timeline(window)
     (row,) = (row for row in window.panels.timeline.page.periods if row.fault and row.fault.node == "node1")
     assert row.is_lasting is False
     assert row.rest == "Its end was not recorded."
@@ -248,7 +255,7 @@ async def test_fault_does_not_grow_after_the_user_has_disconnected(window: MainW
     model = window.panels.timeline.model
     click_row(rows, model.index([line.row.key for line in model.lines].index(row.key)))
     await until(lambda: window.view.incident)
-    await arrived(window)
+    await wait_for_selection(window)
     assert row.covers(window.view.now_ns)
     assert window.panels.side.is_open("why")
 
@@ -265,14 +272,14 @@ async def test_pause_and_future_time_select_now(window: MainWindow, minute: Fake
 @pytest.mark.usefixtures("minute")
 async def test_history_does_not_leak_between_clusters(window: MainWindow, recorded: FakeCluster) -> None:
     click_time(window, START_S + 20)
-    await arrived(window)
+    await wait_for_selection(window)
     click_time(window, START_S + 30)
     show(window.view, recorded.monitor)
     assert window.view.periods is None
-    await loaded(window)
+    await wait_for_timeline(window)
     assert window.view.is_present
     window.view.navigator.select_time(recorded.now_ns - NS)
-    await arrived(window)
+    await wait_for_selection(window)
     assert window.view.health.leader == "node2"
 
 
@@ -280,7 +287,7 @@ async def test_history_does_not_leak_between_clusters(window: MainWindow, record
 @pytest.mark.usefixtures("minute")
 async def test_no_claims_while_faults_are_unreadable(window: MainWindow) -> None:
     click_time(window, START_S + 20)
-    await arrived(window)
+    await wait_for_selection(window)
     window.view.show_periods(None)
     assert seen(window) == (UNREADABLE, UNREADABLE, "")
     window.view.show_periods(())
@@ -289,7 +296,7 @@ async def test_no_claims_while_faults_are_unreadable(window: MainWindow) -> None
 
 @pytest.mark.slow
 async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: MainWindow, minute: FakeCluster) -> None:
-    go_on(minute, 10)
+    advance_cluster(minute, 10)
     assert window.view.is_stable
     minute.phase("node3", Phase.BACKOFF, Cause.TIMEOUT)
     assert window.view.health.headline == "Healthy"
@@ -298,7 +305,7 @@ async def test_lost_gateway_of_a_healthy_cluster_counts_its_seconds(window: Main
 
 @pytest.mark.slow
 async def test_related_event_selects_its_time_and_now_leads_back(window: MainWindow, recorded: FakeCluster) -> None:
-    path = await written(recorded)
+    path = await wait_until_written(recorded)
     (loss_event,) = events_of(path, "leader_lost")
     election_event = events_of(path, "leader_change")[-1]
     show(window.view, recorded.monitor)
@@ -312,15 +319,15 @@ async def test_related_event_selects_its_time_and_now_leads_back(window: MainWin
 
 @pytest.mark.slow
 async def test_click_in_the_leader_lane_selects_the_election(window: MainWindow, live: FakeCluster) -> None:
-    go_on(live, 20)
+    advance_cluster(live, 20)
     elect(live)
-    go_on(live, 20, leader="node2", term=5, nodes=NODES[1:])
+    advance_cluster(live, 20, leader="node2", term=5, nodes=NODES[1:])
     window.resize(1_280, 800)
     show(window.view, live.monitor)
-    await loaded(window)
-    charts = drawn(window.panels.charts)
-    click(charts, place(charts, live.now_s - 8, lane_y(charts, "node2")))
-    await loaded(window)
+    await wait_for_timeline(window)
+    charts = ensure_drawn(window.panels.charts)
+    click(charts, pixel_at_time(charts, live.now_s - 8, lane_y(charts, "node2")))
+    await wait_for_timeline(window)
     (row,) = window.panels.timeline.rows.selected_rows()
     assert row.text.startswith("node2 became leader")
 
@@ -329,7 +336,7 @@ async def test_click_in_the_leader_lane_selects_the_election(window: MainWindow,
 async def test_note_leads_to_its_time(window: MainWindow, minute: FakeCluster) -> None:
     click_time(window, START_S + 20)
     press(window, "Ctrl+B")
-    dialog = await opened(window, NoteDialog)
+    dialog = await wait_for_child(window, NoteDialog)
     fill(dialog.edit, "deploy")
     click(dialog.save)
     await until(lambda: window.panels.charts.notes)
@@ -338,16 +345,16 @@ async def test_note_leads_to_its_time(window: MainWindow, minute: FakeCluster) -
     field = window.command_controller.palette.focusWidget()
     QTest.keyClicks(field, "deploy")
     QTest.keyClick(field, Qt.Key.Key_Return)
-    await arrived(window)
+    await wait_for_selection(window)
     assert seen(window) == ("The cluster was healthy", "Leader", "720")
 
 
 @pytest.mark.slow
 async def test_event_of_an_earlier_run_is_explained_from_the_journal(window: MainWindow, recorded: FakeCluster) -> None:
-    first = events_of(await written(recorded), "leader_change")[0]
+    first = events_of(await wait_until_written(recorded), "leader_change")[0]
     assert first < recorded.monitor.log.first
     show(window.view, recorded.monitor)
-    await loaded(window)
+    await wait_for_timeline(window)
     window.view.navigator.open_page("inspector")
     window.panels.seek(first)
     assert window.view.navigator.selected_ns == START_S * NS

@@ -21,9 +21,9 @@ from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import NS, START_S, FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import NBSP, drawn, graph, latency_report, legend, place, run, samples
-from tests.support.qt.steps import loaded
-from tests.support.recordings import begin, go_on, written
+from tests.support.qt.graphs import NBSP, ensure_drawn, graph, latency_report, legend, pixel_at_time, run, samples
+from tests.support.qt.steps import wait_for_timeline
+from tests.support.recordings import advance_cluster, start_recorded_cluster, wait_until_written
 from tests.support.reducer_driver import STOPPED
 from tests.support.waiting import until
 
@@ -41,7 +41,7 @@ def send_as_the_guide(fake: FakeCluster, periods: int) -> None:
     fake.phase("node1", Phase.SYNCING)
     fake.phase("node1", Phase.LIVE)
     for period in range(periods):
-        go_on(fake, 5, nodes=("node1",))
+        advance_cluster(fake, 5, nodes=("node1",))
         fake.now_s += 0.25
         stats = {"count": 9, "avg_value_ms": 900.25 if fake.now_s == SPIKE_S else 2 + period % 3}
         stats |= {"min_value_ms": 1, "max_value_ms": 1_800}
@@ -53,22 +53,24 @@ def send_as_the_guide(fake: FakeCluster, periods: int) -> None:
 @pytest.fixture
 async def two_days(window: MainWindow, tmp_path: Path) -> AsyncIterator[FakeCluster]:
     """Show everything of a live cluster that had a spike yesterday."""
-    yesterday = await begin(tmp_path / "guide.journal")
+    yesterday = await start_recorded_cluster(tmp_path / "guide.journal")
     send_as_the_guide(yesterday, 14)
     await yesterday.monitor.close_recording()
-    today = await begin(tmp_path / "guide.journal", START_S + 86_400)
+    today = await start_recorded_cluster(tmp_path / "guide.journal", START_S + 86_400)
     send_as_the_guide(today, 20)
-    await written(today)
+    await wait_until_written(today)
     show(window.view, today.monitor)
     window.panels.charts.range.follow(EVERYTHING)
-    await until(lambda: drawn(window.panels.charts).data_range_s[0] < SPIKE_S and not window.panels.charts.is_loading)
+    await until(
+        lambda: ensure_drawn(window.panels.charts).data_range_s[0] < SPIKE_S and not window.panels.charts.is_loading
+    )
     yield today
     await today.monitor.close_recording()
 
 
 async def click_value(window: MainWindow, shown: GraphRow, row: int, column: int) -> str:
     """Click a cell of the legend, and return the text of the side panel."""
-    charts = drawn(window.panels.charts)
+    charts = ensure_drawn(window.panels.charts)
     inspector = window.panels.inspector
     table = charts.labels.tables[charts.graphs.index(shown)]
     user.click_row(table, table.model().index(row, column))
@@ -93,7 +95,7 @@ async def test_everything_has_each_message_once(window: MainWindow, two_days: Fa
     charts = window.panels.charts
     for _step in range(6):
         charts.redraw()
-        await until(lambda: not drawn(charts).is_loading)
+        await until(lambda: not ensure_drawn(charts).is_loading)
         times_s = [round(at_s, 3) for at_s, name, _value in samples(charts) if name == "avg" and at_s < START_S + 3_600]
         assert times_s == [START_S + 5.25 + 5 * period for period in range(14)]
         assert charts.scale.until_ns <= two_days.now_ns + NS
@@ -103,7 +105,7 @@ async def test_everything_has_each_message_once(window: MainWindow, two_days: Fa
 async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_days: FakeCluster) -> None:
     charts = window.panels.charts
     timeline = window.panels.timeline
-    spike = place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y()))
+    spike = pixel_at_time(charts, SPIKE_S, round(ensure_drawn(charts).drawn[0].area.center().y()))
     user.point(charts, spike)
     user.click(charts, spike)
     assert charts.pinned_ns == round(SPIKE_S * 4) * NS // 4
@@ -112,11 +114,11 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
     assert average[:2] == ["avg", "900 ms"]
     assert titles[1].replace(NBSP, " ").startswith(time.strftime("%d %b", time.localtime(SPIKE_S)))
     timeline.header.chips.choose(RowKind.PERIODIC)
-    await loaded(window)
+    await wait_for_timeline(window)
     assert min(abs(line.row.at_ns / NS - SPIKE_S) for line in timeline.rows._in_view()) < 0.01
     assert '"avg_value_ms": 900.25' in await click_value(window, graph(charts), 0, 1)
     assert highlighted(window) == ['"avg_value_ms": 900.25']
-    await loaded(window)
+    await wait_for_timeline(window)
     assert timeline.rows.current is not None
     assert timeline.rows.current.type == "latency"
     assert round(timeline.rows.current.at_ns / NS, 3) == SPIKE_S
@@ -124,7 +126,7 @@ async def test_spike_of_yesterday_leads_to_its_message(window: MainWindow, two_d
 
 async def test_headline_leads_to_message_in_two_clicks(window: MainWindow, live: FakeCluster) -> None:
     live.frame("node3", "error", STOPPED)
-    go_on(live, 5, nodes=("node1", "node2"))
+    advance_cluster(live, 5, nodes=("node1", "node2"))
     show(window.view, live.monitor)
     text = window.panels.why.text
     quoted_error = f'"{STOPPED["error"]}"'
@@ -183,7 +185,7 @@ async def test_message_opens_at_the_value_of_that_peer_and_rpc(window: MainWindo
 @pytest.mark.usefixtures("two_days")
 async def test_name_of_the_sender_is_not_cut(window: MainWindow) -> None:
     charts = window.panels.charts
-    user.click(charts, place(charts, SPIKE_S, round(drawn(charts).drawn[0].area.center().y())))
+    user.click(charts, pixel_at_time(charts, SPIKE_S, round(ensure_drawn(charts).drawn[0].area.center().y())))
     assert legend(charts)[0][0] == "from node1"
     header = charts.labels.tables[0].horizontalHeader()
     assert header.sectionSize(0) >= measure_text("from node1", SMALL)
@@ -197,7 +199,7 @@ async def test_peak_of_etcd_leads_to_the_metrics_of_its_member(
     show(window.view, await open_replay(tmp_path / "example.journal", fake.monitor.config))
     charts = window.panels.charts
     charts.range.follow(EVERYTHING)
-    await until(lambda: not drawn(charts).is_loading and charts.selection.latency == "wal_fsync")
+    await until(lambda: not ensure_drawn(charts).is_loading and charts.selection.latency == "wal_fsync")
     for row in range(3):
         fsync_graph = graph(charts, "wal_fsync")
         name = (

@@ -15,8 +15,8 @@ from helios_desktop.qt.wording.connection_text import display_level
 from helios_protocol.timestamps import NS
 from tests.support.fakes import FakeCluster, show
 from tests.support.qt import user
-from tests.support.qt.graphs import drawn
-from tests.support.recordings import go_on
+from tests.support.qt.graphs import ensure_drawn
+from tests.support.recordings import advance_cluster
 from tests.support.waiting import until
 
 POINTS_14 = 14 * 96 / 72 / 13
@@ -50,14 +50,14 @@ class PlainCluster:
             if "node1" not in silent:
                 stats = mean | {"min_value_ms": 0.5, "max_value_ms": 750}
                 self.fake.frame("node1", "latency", {"aggregated": {"append_entries": stats}})
-            go_on(self.fake, 5, nodes=())
+            advance_cluster(self.fake, 5, nodes=())
 
 
 async def settle(window: MainWindow) -> None:
     for _level in range(3):
         window.throttle.refresh()
         await until(lambda: not window.panels.timeline.is_loading)
-        drawn(window.panels.charts)
+        ensure_drawn(window.panels.charts)
         QApplication.sendPostedEvents()
 
 

@@ -16,11 +16,11 @@ from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window import start_page
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.support.fakes import FakeCluster, FakeDemo, FakeHost, show
-from tests.support.helios_days import record_days, zero_page
+from tests.support.long_history import record_days, zero_page
 from tests.support.qt import user
-from tests.support.qt.steps import manage
+from tests.support.qt.steps import choose_cluster_action
 from tests.support.qt.user import choose_action, click, press
-from tests.support.recordings import journal
+from tests.support.recordings import record_failover
 from tests.support.waiting import until, wait_until
 
 PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
@@ -73,7 +73,7 @@ async def test_remove_needs_no_prompt_and_undo_keeps_password(window: MainWindow
     QTest.keyClick(page.saved_clusters[0], Qt.Key.Key_Delete)
     await until(lambda: names(window) == ["shop-stage"])
     assert await host.secrets.get("prod", "password") is None
-    manage(window, 0, "Remove")
+    choose_cluster_action(window, 0, "Remove")
     await until(lambda: not names(window))
     assert page.undo.isVisible() is True
     assert page.undo.text() == "Undo: remove “shop-stage”"
@@ -88,8 +88,8 @@ async def test_remove_needs_no_prompt_and_undo_keeps_password(window: MainWindow
 @pytest.mark.slow
 async def test_duplicate_gets_unique_name(window: MainWindow, host: FakeHost) -> None:
     save(window, host, PROD)
-    manage(window, 0, "Duplicate")
-    manage(window, 0, "Duplicate")
+    choose_cluster_action(window, 0, "Duplicate")
+    choose_cluster_action(window, 0, "Duplicate")
     await until(lambda: names(window) == ["shop-prod", "shop-prod (2)", "shop-prod (3)"])
 
 
@@ -97,7 +97,7 @@ async def test_duplicate_gets_unique_name(window: MainWindow, host: FakeHost) ->
 async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: FakeHost) -> None:
     save(window, host, PROD)
     host.saved_clusters.path.write_text("[", "utf-8")
-    manage(window, 0, "Remove")
+    choose_cluster_action(window, 0, "Remove")
     await until(lambda: "line 1" in window.panels.banner.text)
     assert window.start_page.undo.isHidden()
 
@@ -119,7 +119,7 @@ async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: Mai
 async def test_saved_cluster_shows_last_known_state(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
     path.parent.mkdir(parents=True)
-    fake = await journal(path)
+    fake = await record_failover(path)
     await fake.monitor.close_recording()
     save(window, host, PROD, STAGE)
     recorded_row, other = window.start_page.saved_clusters
@@ -213,7 +213,7 @@ async def test_reading_stops_when_a_cluster_is_shown(
 async def test_last_state_is_read_after_cluster_has_opened(window: MainWindow, host: FakeHost) -> None:
     path = host.journals / f"profile-{PROD.id}.journal"
     path.parent.mkdir(parents=True)
-    fake = await journal(path)
+    fake = await record_failover(path)
     await fake.monitor.close_recording()
     save(window, host, PROD)
     page = window.start_page

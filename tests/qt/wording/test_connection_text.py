@@ -14,7 +14,7 @@ from helios_desktop.qt.wording.connection_text import (
     warning_text,
 )
 from helios_protocol.topics import Topic
-from tests.core.cluster.checkpoints import packed
+from tests.core.cluster.checkpoints import pack_checkpoint
 from tests.support.fakes import NS, FakeCluster
 
 
@@ -130,7 +130,7 @@ def test_cause_is_named_once() -> None:
 
 def test_checkpoint_without_phase_is_not_connecting() -> None:
     fields = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
-    state = restore_foreign(packed({"now_ns": 1, "observers": {"a": {"source": "etcd", "seen": fields}}}))
+    state = restore_foreign(pack_checkpoint({"now_ns": 1, "observers": {"a": {"source": "etcd", "seen": fields}}}))
     assert connection_summary(state, 1).text == "Connection unknown"
 
 

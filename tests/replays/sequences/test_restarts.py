@@ -11,14 +11,14 @@ from tests.replays.lab.replay import RECORDINGS, read_run
 from tests.replays.sequences.plan import TrueFault
 from tests.replays.simulation.sequence import SequenceRun, Setup
 from tests.support.real_faults import real_fault
-from tests.support.timelines import followed, rows_of
+from tests.support.timelines import build_live_timeline, rows_of
 
 pytestmark = pytest.mark.slow
 SETUP = Setup(3, "go", (0, 1, 2))
 
 
 def _rows(observations: Sequence[Observation], row_type: str = "fault") -> list[Row]:
-    return [row for row in rows_of(followed(observations, every=100)) if row.type == row_type]
+    return [row for row in rows_of(build_live_timeline(observations, every=100)) if row.type == row_type]
 
 
 def test_rolling_restart_after_two_kills_keeps_its_rows() -> None:

@@ -23,7 +23,7 @@ from tests.replays.sequences.recording import RECORDINGS, Recording, read_record
 from tests.replays.simulation.gateway import DIALECTS
 from tests.replays.simulation.sequence import SequenceRun, Setup, random_setup
 from tests.support.examples import examples
-from tests.support.reducer_driver import three_live
+from tests.support.reducer_driver import three_node_driver
 
 
 def states_of(recording: Recording) -> Iterator[ClusterState]:
@@ -102,7 +102,7 @@ def test_headline_rows_and_bands_agree_after_every_observation(seed: int) -> Non
 
 
 def test_clean_election_is_no_outage() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for commit in range(110, 170, 10):
         driver.wait(5)
         driver.beat(commit=commit)

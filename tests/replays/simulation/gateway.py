@@ -22,7 +22,7 @@ from helios_protocol.json_codec import encode
 from helios_protocol.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_protocol.timestamps import NS, format_timestamp
 from tests.replays.simulation.spellings import SPELLINGS
-from tests.support.go_gateway.beliefs import as_go_gateway
+from tests.support.go_gateway.reporting_quirks import as_go_gateway
 
 START_NS: Final = 1_800_000_000 * NS
 """Wall-clock time at which the simulation starts."""

@@ -62,8 +62,8 @@ from helios_protocol.messages import PeerChange, ServerError
 from helios_protocol.timestamps import NS
 from helios_system.tasks import in_background
 from tests.support.etcd.cluster import free_port
-from tests.support.gateway import log_in, next_of
-from tests.support.journal_checks import check_whole
+from tests.support.gateway import log_in, receive_message
+from tests.support.journal_checks import check_journal_integrity
 from tests.support.monitors import live_monitor, monitoring
 from tests.support.systems import DATA_HOME
 from tests.support.tokens import forgeries
@@ -137,14 +137,14 @@ async def test_documented_api_gets_status_and_inferred_changes(harness: Observed
         leader = harness.cluster.main_node()
         other = next(node for node in harness.nodes.members() if node != leader)
         async with connected(harness.url) as socket, connected(harness.url, f"&node={other}") as other_socket:
-            status = await next_of(socket, "status")
+            status = await receive_message(socket, "status")
             assert status["data"]["node_id"] == status["data"]["leader"] == leader
             assert status["data"]["state"] == "Leader"
             assert status["simulated"] is False
             assert ("inferred" in status) is False
             assert sorted([leader, *status["data"]["peers"]]) == list(harness.nodes.members())
             await harness.nodes.apply(Transfer(other))
-            change = await next_of(other_socket, "state_change", new_state="Leader")
+            change = await receive_message(other_socket, "state_change", new_state="Leader")
             assert change["inferred"] is True
             assert change["data"]["term"] > status["data"]["term"]
 
@@ -153,12 +153,12 @@ async def test_errors_of_a_node_are_passed_on(harness: Observed) -> None:
     async with harness.serving():
         leader = harness.cluster.main_node()
         async with connected(harness.url) as socket, connected(harness.url, f"&node={leader}") as node_socket:
-            await next_of(socket, "status")
-            await next_of(node_socket, "status")
+            await receive_message(socket, "status")
+            await receive_message(node_socket, "status")
             for text in ("disk full", "disk full", "no route"):
                 harness.nodes._notify(NodeEvent(leader, ServerError(text)))
                 for client in (socket, node_socket):
-                    assert (await next_of(client, "error"))["data"] == {"error": text}
+                    assert (await receive_message(client, "error"))["data"] == {"error": text}
 
 
 @pytest.mark.parametrize("seed", range(8))
@@ -174,35 +174,35 @@ async def test_status_of_a_stopped_node_is_not_invented(harness: Observed) -> No
         leader = harness.cluster.main_node()
         async with connected(harness.url, f"&node={leader}") as node_socket:
             await harness.nodes.apply(Stop(leader))
-            error = await next_of(node_socket, "error")
+            error = await receive_message(node_socket, "error")
             assert error["data"]["error"].startswith(f"no status from {leader} since 20")
             await harness.nodes.apply(Start(leader))
-            assert (await next_of(node_socket, "status"))["data"]["node_id"] == leader
+            assert (await receive_message(node_socket, "status"))["data"]["node_id"] == leader
 
 
 @pytest.mark.slow
 async def test_default_client_follows_leader_through_outage(harness: Observed) -> None:
     async with harness.serving() as gateway, connected(harness.url) as socket:
-        old = (await next_of(socket, "status", state="Leader"))["data"]
+        old = (await receive_message(socket, "status", state="Leader"))["data"]
         assert gateway.hub.client_count(old["node_id"]) == 1
         await harness.nodes.apply(Stop(old["node_id"]))
-        new = (await next_of(socket, "state_change", new_state="Leader"))["data"]
+        new = (await receive_message(socket, "state_change", new_state="Leader"))["data"]
         assert new["node_id"] != old["node_id"]
         assert new["term"] > old["term"]
         # A follower can name the new leader before that one has reported its own role.
-        await next_of(socket, "status_update", node_id=new["node_id"])
-        await next_of(socket, "status", node_id=new["node_id"], state="Leader")
+        await receive_message(socket, "status_update", node_id=new["node_id"])
+        await receive_message(socket, "status", node_id=new["node_id"], state="Leader")
         for node in old["peers"]:
             await harness.nodes.apply(Stop(node))
-        await next_of(socket, "state_change", old_state="Leader", new_state="Unknown", node_id=new["node_id"])
+        await receive_message(socket, "state_change", old_state="Leader", new_state="Unknown", node_id=new["node_id"])
         await until(lambda: not any(map(harness.cluster.is_running, harness.nodes.members())))
         async with connected(harness.url) as late_socket:
             assert (await late_socket.receive_json())["type"] == "error"
             for node in harness.nodes.members():
                 await harness.nodes.apply(Start(node))
             for client in (socket, late_socket):
-                await next_of(client, "state_change", new_state="Leader")
-                await next_of(client, "status", state="Leader")
+                await receive_message(client, "state_change", new_state="Leader")
+                await receive_message(client, "status", state="Leader")
 
 
 async def test_client_can_connect_before_any_member_is_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -212,7 +212,7 @@ async def test_client_can_connect_before_any_member_is_known(tmp_path: Path, mon
     gateway = Gateway({"orders": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=Limits(status_s=0.05)))
     async with gateway.serving(), connected(gateway.ports[""].url) as socket:
         for _message in range(2):
-            await next_of(socket, "error", error="no member has reported a status yet")
+            await receive_message(socket, "error", error="no member has reported a status yet")
 
 
 @pytest.mark.slow
@@ -304,7 +304,7 @@ async def test_stuck_monitor_is_never_reported_healthy(harness: Observed, monkey
                 stuck.setattr(harness.cluster._monitor, "_on_observation", lambda _observation: None)
                 stuck.setattr(DirectFeed, "_flush", lambda _feed: None)
                 await until(lambda: headline() == "Unknown")
-                assert (await next_of(socket, "error"))["data"]["error"].startswith("no status from ")
+                assert (await receive_message(socket, "error"))["data"]["error"].startswith("no status from ")
                 assert (harness.cluster.overview() or {})["health"] == "unknown"
                 assert (harness.cluster.overview() or {})["writes"] == "unknown"
                 assert assess(monitor.state).level is Health.UNKNOWN
@@ -448,7 +448,7 @@ async def test_history_needs_the_permission_to_watch(harness: Observed, path: st
 async def test_each_cluster_has_a_path_with_its_name(harness: Observed) -> None:
     async with harness.serving():
         async with connected(f"{harness.url}/clusters/orders") as socket:
-            await next_of(socket, "status")
+            await receive_message(socket, "status")
         async with aiohttp.ClientSession() as http, http.get(f"{harness.url}/clusters/billing/ws/cluster") as answer:
             assert answer.status == 404
 
@@ -498,7 +498,7 @@ async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
         assert [cluster["name"] for cluster in entries] == list(names)
         for number, cluster in enumerate(entries, 1):
             async with http.ws_connect(f"{url}{cluster['path']}/ws/cluster", headers=headers) as socket:
-                assert len((await next_of(socket, "status"))["data"]["peers"]) == number - 1
+                assert len((await receive_message(socket, "status"))["data"]["peers"]) == number - 1
 
 
 @pytest.mark.slow
@@ -548,7 +548,7 @@ async def test_desktop_app_downloads_missing_history(
         assert local_projection.state == gateway_projection.state
         assert new_samples(local_projection.series, {}) == new_samples(gateway_projection.series, {})
     with closing(open_journal(journal)) as connection:
-        check_whole(connection)
+        check_journal_integrity(connection)
 
 
 @pytest.mark.slow

@@ -30,7 +30,7 @@ def observations(name: str) -> Iterator[Observation]:
             )
 
 
-def played(name: str) -> Iterator[tuple[float, ClusterState, tuple[Event, ...]]]:
+def replay_etcd_capture(name: str) -> Iterator[tuple[float, ClusterState, tuple[Event, ...]]]:
     """Yield the time in seconds, the state and the events after each observation."""
     state = ClusterState(now_ns=START_NS)
     for observation in observations(name):
@@ -40,4 +40,4 @@ def played(name: str) -> Iterator[tuple[float, ClusterState, tuple[Event, ...]]]
 
 def state_at(name: str, at_s: float) -> ClusterState:
     """Return the cluster state `at_s` seconds into a capture."""
-    return [state for t, state, _events in played(name) if t <= at_s][-1]
+    return [state for t, state, _events in replay_etcd_capture(name) if t <= at_s][-1]

@@ -170,7 +170,7 @@ class FakeEtcdCluster(ReducerDriver):
                 if member.has_metrics and self._seconds % 2 == 0:
                     self.respond(member.name, METRICS, self._scrape(member))
 
-    def hurry(self, seconds: int) -> None:
+    def fast_forward(self, seconds: int) -> None:
         """Fast-forward the clock, polling only during the last two seconds. Cheaper than `run`."""
         self.now_ns += (seconds - 2) * NS
         self.load.index += (seconds - 2) * self.load.per_second

@@ -149,7 +149,7 @@ async def client_of(endpoint: Endpoint) -> AsyncIterator[EtcdClient]:
         await client.close()
 
 
-class Watched:
+class EtcdSessionLog:
     """An etcd session with a log of its observations and its most recently discovered member addresses."""
 
     def __init__(self, endpoint: Endpoint, slowdown: int = 1) -> None:
@@ -204,15 +204,17 @@ class Watched:
 
 
 @asynccontextmanager
-async def session_with(endpoint: Endpoint, slowdown: int = 1) -> AsyncIterator[Watched]:
+async def running_etcd_session(endpoint: Endpoint, slowdown: int = 1) -> AsyncIterator[EtcdSessionLog]:
     """Run an etcd session in the background and yield its log."""
-    log = Watched(endpoint, slowdown)
+    log = EtcdSessionLog(endpoint, slowdown)
     async with in_background(log.session.run(), "session"):
         yield log
 
 
 @asynccontextmanager
-async def watching(member: FakeMember, credentials: Credentials | None = None) -> AsyncIterator[Watched]:
+async def serve_and_monitor(
+    member: FakeMember, credentials: Credentials | None = None
+) -> AsyncIterator[EtcdSessionLog]:
     """Serve a fake member, run a session against it, and yield the session's log."""
-    async with member.serving(), session_with(member.endpoint(credentials)) as log:
+    async with member.serving(), running_etcd_session(member.endpoint(credentials)) as log:
         yield log

@@ -33,7 +33,7 @@ class Frame(IntEnum):
 
 
 @dataclass(frozen=True)
-class Asked:
+class RawRequest:
     """A request received by the server.
 
     Attributes:
@@ -48,7 +48,7 @@ class Asked:
     number: int
 
 
-Respond = Callable[[Asked], Iterable[bytes]]
+Respond = Callable[[RawRequest], Iterable[bytes]]
 
 
 def frame(kind: int, stream: int = 0, payload: bytes = b"", flags: int = 0) -> bytes:
@@ -56,24 +56,24 @@ def frame(kind: int, stream: int = 0, payload: bytes = b"", flags: int = 0) -> b
     return len(payload).to_bytes(3) + bytes((kind, flags)) + stream.to_bytes(4) + payload
 
 
-def headers(request: Asked, fields: Iterable[tuple[str, str | bytes]] = _OK, flags: int = 0) -> bytes:
+def headers(request: RawRequest, fields: Iterable[tuple[str, str | bytes]] = _OK, flags: int = 0) -> bytes:
     """Encode a HEADERS frame that leaves the client's HPACK table unchanged."""
     block = hpack.Encoder().encode([(name, value, True) for name, value in fields], huffman=False)
     return frame(Frame.HEADERS, request.stream, block, END_HEADERS | flags)
 
 
-def body(request: Asked, data: bytes, size: int = _MAX_FRAME) -> list[bytes]:
+def body(request: RawRequest, data: bytes, size: int = _MAX_FRAME) -> list[bytes]:
     """Build a successful gRPC response, splitting `data` into frames of `size` bytes."""
     frames = (frame(Frame.DATA, request.stream, data[at : at + size]) for at in range(0, len(data), size))
     return [headers(request) + b"".join(frames) + headers(request, [("grpc-status", "0")], END_STREAM)]
 
 
-def message(request: Asked, data: bytes, *, is_compressed: bool = False) -> list[bytes]:
+def message(request: RawRequest, data: bytes, *, is_compressed: bool = False) -> list[bytes]:
     """Return a successful response with one message."""
     return body(request, bytes((is_compressed,)) + len(data).to_bytes(4) + data)
 
 
-def error(request: Asked, status: str, text: str | bytes) -> list[bytes]:
+def error(request: RawRequest, status: str, text: str | bytes) -> list[bytes]:
     """Build a trailers-only gRPC response."""
     return [headers(request, [*_OK, ("grpc-status", status), ("grpc-message", text)], END_STREAM)]
 
@@ -83,7 +83,7 @@ def http(data: bytes, *fields: str) -> list[bytes]:
     return ["\r\n".join(("HTTP/1.1 200 OK", f"Content-Length: {len(data)}", *fields, "", "")).encode(), data]
 
 
-def encoded(request: Asked, **overrides: Any) -> bytes:
+def encode_response(request: RawRequest, **overrides: Any) -> bytes:
     """Serialize the response of a healthy cluster led by member 1. Keyword arguments override fields."""
     members = [
         {"ID": number, "name": f"n{number}", "clientURLs": [f"http://127.0.0.1:{port}"]}
@@ -104,15 +104,17 @@ def metrics_of(member_id: int) -> bytes:
     return b'etcd_server_id{server_id="%x"} 1\netcd_server_quota_backend_bytes 1e9\n' % member_id
 
 
-def honest(request: Asked) -> list[bytes]:
+def healthy_response(request: RawRequest) -> list[bytes]:
     """Respond like a healthy member."""
-    return http(metrics_of(request.member_id)) if request.path == METRICS else message(request, encoded(request))
+    return (
+        http(metrics_of(request.member_id)) if request.path == METRICS else message(request, encode_response(request))
+    )
 
 
-def only(path: Call | str, respond: Respond) -> Respond:
+def attack_only(path: Call | str, respond: Respond) -> Respond:
     """Restrict an attack to one request path, and respond normally to all others."""
     target_path = path.value if isinstance(path, Call) else path
-    return lambda request: respond(request) if request.path == target_path else honest(request)
+    return lambda request: respond(request) if request.path == target_path else healthy_response(request)
 
 
 @contextlib.asynccontextmanager
@@ -125,7 +127,7 @@ async def serving(respond: Respond, members: int = 1) -> AsyncIterator[tuple[int
     async def serve(member_id: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.suppress(OSError, asyncio.IncompleteReadError):
             async for path, stream in _requests(reader, writer):
-                for part in respond(Asked(path, stream, member_id, tuple(ports), next(numbers))):
+                for part in respond(RawRequest(path, stream, member_id, tuple(ports), next(numbers))):
                     writer.write(part)
                     await writer.drain()
                     await asyncio.sleep(0 if part else 0.02)
@@ -176,7 +178,7 @@ def _trickle(parts: Iterable[bytes]) -> Iterator[bytes]:
     return chain.from_iterable((bytes((byte,)), PAUSE, PAUSE) for part in parts for byte in part)
 
 
-def _continued(request: Asked, block: bytes) -> list[bytes]:
+def _continued(request: RawRequest, block: bytes) -> list[bytes]:
     first, *rest = (block[at : at + _MAX_FRAME] for at in range(0, len(block), _MAX_FRAME))
     frames = (frame(Frame.CONTINUATION, request.stream, part) for part in rest)
     return [
@@ -191,7 +193,7 @@ def _bomb(line: bytes = b"\n", size: int = 50 * 2**20, member_id: int = 1) -> by
     return gzip.compress(metrics_of(member_id) + line * (size // len(line)), 6)
 
 
-def _changing_members(request: Asked) -> list[bytes]:
+def _changing_members(request: RawRequest) -> list[bytes]:
     numbers = range(100 * request.number + 100, 100 * request.number + 99 + MAX_MEMBERS)
     urls = (
         [f"http://127.{n // 65_536 % 256}.{n // 256 % 256}.{n % 256}:{port}" for port in range(1, 5)] for n in numbers
@@ -200,12 +202,12 @@ def _changing_members(request: Asked) -> list[bytes]:
         {"ID": n, "name": f"n{n}", "clientURLs": client_urls} for n, client_urls in zip(numbers, urls, strict=True)
     ]
     own_entry = {"ID": 1, "name": "n1", "clientURLs": [f"http://127.0.0.1:{request.ports[0]}"]}
-    return message(request, encoded(request, members=[own_entry, *members]))
+    return message(request, encode_response(request, members=[own_entry, *members]))
 
 
 _GZIP: Final = "Content-Encoding: gzip"
 _PING: Final = frame(Frame.PING, 0, bytes(8))
-_MOST: Final = MAX_METRICS_BYTES - 100
+_NEAR_LIMIT_BYTES: Final = MAX_METRICS_BYTES - 100
 """A body size just below the metrics size limit."""
 
 ON_CALLS: Final[dict[str, Respond]] = {
@@ -233,25 +235,26 @@ ON_CALLS: Final[dict[str, Respond]] = {
     "invalid frame": lambda _a: [frame(Frame.PING, 5, b"x")],
     "data on stream 0": lambda _a: [frame(Frame.DATA, 0, b"x")],
     "GOAWAY": lambda _a: [frame(Frame.GOAWAY, 0, bytes(4) + b"\xff" * 4 + b"\x1b[2J\n\xff")],
-    "GOAWAY, then more": lambda a: [frame(Frame.GOAWAY, 0, bytes(8)) + _PING + honest(a)[0]],
+    "GOAWAY, then more": lambda a: [frame(Frame.GOAWAY, 0, bytes(8)) + _PING + healthy_response(a)[0]],
     "no :status": lambda a: [headers(a, [("x", "y")], END_STREAM)],
     "invalid grpc-status": lambda a: error(a, "9" * 5_000, ""),
     "invalid grpc-message": lambda a: error(a, "2", "%0AHealthy%1B[2J%ff%"),
     "header that is not ASCII": lambda a: error(a, "2", b"\xff\x1b"),
-    "invalid UTF-8": lambda a: message(a, encoded(a) + b"\x12\x04\x12\x02\xff\xfe"),
+    "invalid UTF-8": lambda a: message(a, encode_response(a) + b"\x12\x04\x12\x02\xff\xfe"),
     "nested protobuf": lambda a: message(a, b"\x7b" * 20_000 + b"\x7c" * 20_000),
     "30 000 errors or URLs": lambda a: message(
         a,
-        encoded(a) + (b"\x42\0" * 30_000 if a.path == Call.STATUS.value else b"\x12\xe0\xd4\x03" + b"\x22\0" * 30_000),
+        encode_response(a)
+        + (b"\x42\0" * 30_000 if a.path == Call.STATUS.value else b"\x12\xe0\xd4\x03" + b"\x22\0" * 30_000),
     ),
-    "trickle": lambda a: _trickle(honest(a)),
+    "trickle": lambda a: _trickle(healthy_response(a)),
 }
 """Attacks that make any gRPC call fail."""
 
 ON_MEMBER_LISTS: Final[dict[str, Respond]] = {
-    "101 members": lambda a: message(a, encoded(a, members=[{"ID": n} for n in range(1, MAX_MEMBERS + 2)])),
-    "30 000 members": lambda a: message(a, b"\x12\0" * 30_000 + encoded(a)),
-    "100 000 members": lambda a: message(a, b"\x12\0" * 100_000 + encoded(a)),
+    "101 members": lambda a: message(a, encode_response(a, members=[{"ID": n} for n in range(1, MAX_MEMBERS + 2)])),
+    "30 000 members": lambda a: message(a, b"\x12\0" * 30_000 + encode_response(a)),
+    "100 000 members": lambda a: message(a, b"\x12\0" * 100_000 + encode_response(a)),
 }
 """Oversized member lists that the client must reject."""
 
@@ -263,23 +266,27 @@ ON_METRICS: Final[dict[str, Respond]] = {
     "endless 100 Continue": lambda _a: _flood(b"", b"HTTP/1.1 100 Continue\r\n\r\n"),
     "endless empty lines": lambda _a: _flood(b"", b"\r\n"),
     "invalid gzip": lambda _a: http(b"\x1f\x8b" + bytes(99), _GZIP),
-    "millions of lines": lambda a: http(_bomb(b"\n", _MOST, a.member_id), _GZIP),
-    "repeated metric": lambda a: http(_bomb(b"etcd_disk_defrag_inflight 0\n", _MOST, a.member_id), _GZIP),
-    "trickled metrics": lambda a: _trickle(honest(a)),
+    "millions of lines": lambda a: http(_bomb(b"\n", _NEAR_LIMIT_BYTES, a.member_id), _GZIP),
+    "repeated metric": lambda a: http(_bomb(b"etcd_disk_defrag_inflight 0\n", _NEAR_LIMIT_BYTES, a.member_id), _GZIP),
+    "trickled metrics": lambda a: _trickle(healthy_response(a)),
 }
 """Metrics responses that the client must reject."""
 
 BETWEEN_REQUESTS: Final[dict[str, Respond]] = {
-    "PING flood between calls": only(Call.STATUS, lambda a: chain(honest(a), [PAUSE], _flood(b"", _PING))),
-    "responses between scrapes": only(METRICS, lambda a: _flood(b"", b"".join(honest(a)))),
-    "largest metrics": only(METRICS, lambda a: http(_bomb(b"#" * 199 + b"\n", _MOST, a.member_id), _GZIP)),
-    "changing members": only(Call.MEMBER_LIST, _changing_members),
+    "PING flood between calls": attack_only(
+        Call.STATUS, lambda a: chain(healthy_response(a), [PAUSE], _flood(b"", _PING))
+    ),
+    "responses between scrapes": attack_only(METRICS, lambda a: _flood(b"", b"".join(healthy_response(a)))),
+    "largest metrics": attack_only(
+        METRICS, lambda a: http(_bomb(b"#" * 199 + b"\n", _NEAR_LIMIT_BYTES, a.member_id), _GZIP)
+    ),
+    "changing members": attack_only(Call.MEMBER_LIST, _changing_members),
 }
 """Attacks during which requests still succeed."""
 
 ATTACKS: Final[dict[str, Respond]] = {
-    **{name: only(Call.STATUS, respond) for name, respond in ON_CALLS.items()},
-    **{name: only(Call.MEMBER_LIST, respond) for name, respond in ON_MEMBER_LISTS.items()},
-    **{name: only(METRICS, respond) for name, respond in ON_METRICS.items()},
+    **{name: attack_only(Call.STATUS, respond) for name, respond in ON_CALLS.items()},
+    **{name: attack_only(Call.MEMBER_LIST, respond) for name, respond in ON_MEMBER_LISTS.items()},
+    **{name: attack_only(METRICS, respond) for name, respond in ON_METRICS.items()},
     **BETWEEN_REQUESTS,
 }

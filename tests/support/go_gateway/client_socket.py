@@ -5,7 +5,7 @@ import json
 from collections.abc import Callable
 from datetime import datetime
 
-from tests.support.go_gateway.frames import FrameReader, Opcode, Received, frame, text_message
+from tests.support.go_gateway.frames import ClientMessage, FrameReader, Opcode, frame, text_message
 
 
 class ClientSocket(asyncio.Protocol):
@@ -80,7 +80,7 @@ class ClientSocket(asyncio.Protocol):
             self._on_client_left()
         self.is_closed.set()
 
-    def _on_message(self, received: Received) -> None:
+    def _on_message(self, received: ClientMessage) -> None:
         match received.opcode:
             case Opcode.TEXT | Opcode.BINARY:
                 message = json.loads(received.payload.decode("utf-8", "replace"))

@@ -24,7 +24,7 @@ class Opcode(IntEnum):
 
 
 @dataclass(frozen=True)
-class Received:
+class ClientMessage:
     """A complete message, or a control frame."""
 
     opcode: Opcode
@@ -62,13 +62,13 @@ class FrameReader:
         self._message: bytearray | None = None
         self._opcode = Opcode.TEXT
 
-    def feed(self, data: bytes) -> Iterator[Received]:
+    def feed(self, data: bytes) -> Iterator[ClientMessage]:
         """Buffer `data` and yield any complete messages."""
         self._buffer += data
         while (next_frame := self._next_frame()) is not None:
             opcode, is_final, payload = next_frame
             if opcode >= Opcode.CLOSE:
-                yield Received(opcode, payload)
+                yield ClientMessage(opcode, payload)
                 continue
             if self._message is None:
                 self._opcode, self._message = opcode, bytearray()
@@ -76,7 +76,7 @@ class FrameReader:
             if is_final:
                 message = bytes(self._message)
                 self._message = None
-                yield Received(self._opcode, message)
+                yield ClientMessage(self._opcode, message)
 
     def _next_frame(self) -> tuple[Opcode, bool, bytes] | None:
         buffer = self._buffer

@@ -13,17 +13,17 @@ from typing import Final, Self
 
 from aiohttp import web
 
-from tests.support.go_gateway.answers import (
+from tests.support.go_gateway.client_socket import ClientSocket
+from tests.support.go_gateway.mode import Mode
+from tests.support.go_gateway.responses import (
     INVALID_TOKEN,
     NO_TOKEN,
     NOT_ADMIN,
     StubResponse,
-    captured_answers,
+    captured_responses,
     failure,
     message,
 )
-from tests.support.go_gateway.client_socket import ClientSocket
-from tests.support.go_gateway.mode import Mode
 from tests.support.go_gateway.rest import STATUS_PATH, Accounts, Rest, header_token
 from tests.support.waiting import until
 
@@ -160,7 +160,7 @@ class FakeGoGateway:
 
     def script_rest(self, path: Path) -> None:
         """Use the responses and the status of a captured `rest_*.json`."""
-        self.rest.update(captured_answers(path))
+        self.rest.update(captured_responses(path))
         self.status = json.loads(self.rest.pop(STATUS_PATH).body)
 
     async def _tick(self) -> None:

@@ -7,7 +7,8 @@ from typing import Final
 
 from aiohttp import web
 
-from tests.support.go_gateway.answers import (
+from tests.support.go_gateway.mode import Mode
+from tests.support.go_gateway.responses import (
     FORBIDDEN,
     INVALID_CREDENTIALS,
     INVALID_REQUEST,
@@ -20,7 +21,6 @@ from tests.support.go_gateway.answers import (
     StubResponse,
     success,
 )
-from tests.support.go_gateway.mode import Mode
 
 STATUS_PATH: Final = "/admin/cluster/status"
 PASSWORDS: Final = {"admin": "admin123", "viewer": "viewer123"}

@@ -46,7 +46,7 @@ async def read_share(port: int) -> Share | None:
     return Share(set(clusters("helios_cluster_watched")), set(clusters("helios_cluster_alerting")), period_s)
 
 
-def division_errors(clusters: Collection[str], shares: Sequence[Share | None]) -> list[str]:
+def distribution_errors(clusters: Collection[str], shares: Sequence[Share | None]) -> list[str]:
     """Return an error for each cluster without exactly one lease holder and two recorders (one, if only one exists)."""
     if None in shares:
         return ["a recorder does not serve its metrics"]

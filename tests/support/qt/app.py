@@ -20,13 +20,13 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.qt.user import click, opened
+from tests.support.qt.user import click, wait_for_child
 from tests.support.waiting import until
 
 Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
 
 
-def program_in(folder: Path, secrets: Secrets | None = None) -> ClusterManager:
+def make_cluster_manager(folder: Path, secrets: Secrets | None = None) -> ClusterManager:
     """Create a `ClusterManager` that stores saved clusters and journals in `folder`."""
     saved_clusters = SavedClusters(folder)
     secrets = secrets or Secrets(lambda: None)
@@ -49,19 +49,19 @@ async def open_window(
         await host.shut_down()
 
 
-def plain(text: str) -> str:
+def collapse_whitespace(text: str) -> str:
     return " ".join(text.split())
 
 
-def timeline(window: MainWindow) -> str:
+def timeline_text(window: MainWindow) -> str:
     """Return the text of all timeline rows, one per line, with groups expanded."""
-    return "\n".join(plain(row.text) for row in window.panels.timeline.page.rows)
+    return "\n".join(collapse_whitespace(row.text) for row in window.panels.timeline.page.rows)
 
 
 async def export(window: MainWindow, file_format: Format, path: Path) -> str:
     """Export the whole timeline through the Export dialog and return the file's contents."""
     click(window.panels.timeline.header.export)
-    dialog = await opened(window, ExportDialog)
+    dialog = await wait_for_child(window, ExportDialog)
     click(dialog.scopes[-1])
     click(dialog.formats.buttons[file_format])
     dialog.path.setText(str(path))

@@ -13,7 +13,7 @@ from helios_desktop.qt.graphs.stack import GraphStack
 from tests.support.fakes import NS, START_S, FakeCluster
 from tests.support.incidents import incident_of
 from tests.support.qt import user
-from tests.support.recordings import go_on
+from tests.support.recordings import advance_cluster
 
 NBSP = "\N{NO-BREAK SPACE}"
 
@@ -29,11 +29,11 @@ def latency_report(fake: FakeCluster, p99_ms: float, rpc: str = "append_entries"
 def run(fake: FakeCluster, seconds: int, p99_ms: float = 4.0) -> None:
     """Advance the clock, with a status every 5 s, and one commit and one latency report per second."""
     for _second in range(seconds):
-        go_on(fake, 1, nodes=("node1", "node2", "node3") if fake.now_s % 5 == 0 else ())
+        advance_cluster(fake, 1, nodes=("node1", "node2", "node3") if fake.now_s % 5 == 0 else ())
         latency_report(fake, p99_ms)
 
 
-def drawn(panel: GraphsPanel) -> GraphsPanel:
+def ensure_drawn(panel: GraphsPanel) -> GraphsPanel:
     """Load pyqtgraph, process the panel's pending events, and return the panel."""
     panel.load_pyqtgraph()
     QApplication.sendPostedEvents(panel)
@@ -41,7 +41,7 @@ def drawn(panel: GraphsPanel) -> GraphsPanel:
 
 
 def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
-    return drawn(panel).selection.graphs[key]
+    return ensure_drawn(panel).selection.graphs[key]
 
 
 def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, float]]:
@@ -54,18 +54,18 @@ def samples(panel: GraphsPanel, key: str = "latency") -> list[tuple[float, str, 
 
 
 def labels(panel: GraphsPanel) -> set[str]:
-    return set(drawn(panel).labels.title_of(panel.graphs[0]).caption.text().split("  ·  "))
+    return set(ensure_drawn(panel).labels.title_of(panel.graphs[0]).caption.text().split("  ·  "))
 
 
 def stack(panel: GraphsPanel) -> GraphStack:
-    graph_stack = drawn(panel).stack
+    graph_stack = ensure_drawn(panel).stack
     assert graph_stack is not None
     return graph_stack
 
 
 def legend(panel: GraphsPanel) -> list[list[str]]:
     """Return the first graph's legend as rows of text, starting with the header."""
-    model = drawn(panel).labels.tables[0].model()
+    model = ensure_drawn(panel).labels.tables[0].model()
     columns = range(model.columnCount())
     rows = [[model.index(row, at).data().replace(NBSP, " ") for at in columns] for row in range(model.rowCount())]
     return [[model.headerData(at, Qt.Orientation.Horizontal) for at in columns], *rows]
@@ -76,24 +76,24 @@ def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
     return graph_reading.value.replace(NBSP, " "), " ".join(graph_reading.detail.split())
 
 
-def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
+def pixel_at_time(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
     """Return the pixel position of a timestamp in the first graph."""
-    start_ns, end_ns = drawn(panel).visible_ns()
+    start_ns, end_ns = ensure_drawn(panel).visible_ns()
     area = panel.drawn[0].area
     return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
 
 
 def drag(panel: GraphsPanel, first_s: float, last_s: float, y: int = 80) -> None:
     window = panel.window().windowHandle()
-    first = place(panel, first_s, y)
-    last = place(panel, last_s, y)
+    first = pixel_at_time(panel, first_s, y)
+    last = pixel_at_time(panel, last_s, y)
     QTest.mousePress(window, Qt.MouseButton.LeftButton, pos=first)
     for at in ((first + last) / 2, last):
         user.point(panel, at)
     QTest.mouseRelease(window, Qt.MouseButton.LeftButton, pos=last)
 
 
-def tip(panel: GraphsPanel, at: QPoint) -> str:
+def hover_tooltip(panel: GraphsPanel, at: QPoint) -> str:
     """Hover over a position and return the tooltip as plain text."""
     user.point(panel, at - QPoint(1, 0))
     user.point(panel, at)
@@ -121,5 +121,5 @@ def fault_row(cause: str, since_s: float, until_s: float | None) -> Row:
 
 def lane_y(panel: GraphsPanel, name: str) -> int:
     """Return the y coordinate of a lane's centre."""
-    names = [lane.name for lane in drawn(panel).lanes.shown]
+    names = [lane.name for lane in ensure_drawn(panel).lanes.shown]
     return round((names.index(name) + 0.5) * panel.lanes_px / len(names))

@@ -6,7 +6,7 @@ from helios_desktop.core.timeline.row import RowKind
 from helios_desktop.qt.navigator import LOADING
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.support.qt.graphs import drawn, place
+from tests.support.qt.graphs import ensure_drawn, pixel_at_time
 from tests.support.qt.user import choose, click, click_row, point
 from tests.support.waiting import until
 
@@ -17,22 +17,22 @@ def is_loaded(timeline: TimelinePanel) -> bool:
     return not timeline.is_loading and not is_counting
 
 
-async def loaded(window: MainWindow) -> None:
+async def wait_for_timeline(window: MainWindow) -> None:
     """Wait until the timeline is up to date."""
     await until(lambda: not window.panels.timeline.is_loading)
     window.throttle.refresh()
     await until(lambda: is_loaded(window.panels.timeline))
 
 
-async def arrived(window: MainWindow) -> None:
+async def wait_for_selection(window: MainWindow) -> None:
     """Wait until a time is selected and its data has loaded."""
     await until(lambda: window.view.navigator.selected is not None and window.view.missing != LOADING)
 
 
 def click_time(window: MainWindow, at_s: float) -> None:
     """Click a time in the first graph, and move the cursor away."""
-    charts = drawn(window.panels.charts)
-    click(charts, place(charts, at_s, round(charts.drawn[0].area.center().y())))
+    charts = ensure_drawn(window.panels.charts)
+    click(charts, pixel_at_time(charts, at_s, round(charts.drawn[0].area.center().y())))
     point(window.panels.header.cluster)
 
 
@@ -40,7 +40,7 @@ async def click_event(window: MainWindow, number: int) -> None:
     """Show all rows except periodic messages, then click an event's row, expanding its group if needed."""
     timeline = window.panels.timeline
     timeline.header.chips.choose(*set(RowKind) - {RowKind.PERIODIC})
-    await loaded(window)
+    await wait_for_timeline(window)
     while True:
         lines = [line for line in timeline.model.lines if not line.heading and not line.is_open]
         line = next(line for line in lines if number in [row.event for row in line.grouped or (line.row,)])
@@ -49,7 +49,7 @@ async def click_event(window: MainWindow, number: int) -> None:
             return
 
 
-def manage(window: MainWindow, row: int, title: str) -> None:
+def choose_cluster_action(window: MainWindow, row: int, title: str) -> None:
     """Choose an item from a saved cluster's menu on the start page."""
     click(window.start_page.saved_clusters[row].manage)
     menu = QApplication.activePopupWidget()

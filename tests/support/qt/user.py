@@ -187,7 +187,7 @@ def answer(parent: QWidget, text: str) -> None:
     click(next(button for button in box.buttons() if button.text().replace("&", "") == text))
 
 
-async def opened(parent: QWidget, kind: type[W]) -> W:
+async def wait_for_child(parent: QWidget, kind: type[W]) -> W:
     """Wait for a visible child of type `kind`, such as a dialog, and return it."""
     await until(lambda: any(child.isVisible() for child in parent.findChildren(kind)))
     return next(child for child in parent.findChildren(kind) if child.isVisible())

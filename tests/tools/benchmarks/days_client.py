@@ -22,7 +22,7 @@ from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_protocol.timestamps import NS
 from tests.support.fakes import START_S, FakeCluster, open_cluster
-from tests.support.helios_days import NODES, messages_at
+from tests.support.long_history import NODES, messages_at
 from tests.support.waiting import until
 from tests.tools.benchmarks.process import resident_mib
 from tests.tools.benchmarks.whole_program import measure_program

@@ -12,7 +12,7 @@ from statistics import mean
 from typing import Final, NamedTuple
 
 from tests.support.nats.processes import NatsServer, ServerProcess, create_accounts
-from tests.support.nats.shares import Share, division_errors, open_metrics, read_share
+from tests.support.nats.shares import Share, distribution_errors, open_metrics, read_share
 from tests.tools.benchmarks import clusters
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import resident_mib
@@ -62,7 +62,7 @@ async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profile
     deadline_s = time.monotonic() + _MAX_START_S
     while True:
         shares = [await read_share(recorder.port) for recorder in recorders]
-        errors = division_errors(profiles, shares)
+        errors = distribution_errors(profiles, shares)
         right = 0 if errors else right + 1
         if right == checks:
             return [share for share in shares if share]

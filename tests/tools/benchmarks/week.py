@@ -12,7 +12,7 @@ from typing import Final
 
 from helios_desktop.cli.output import ProgressLine
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from tests.support.helios_days import Mood, record_days
+from tests.support.long_history import ClusterActivity, record_days
 from tests.tools.benchmarks.process import ROOT
 
 _REUSED_S: Final = 3 * 3_600
@@ -43,7 +43,7 @@ def week_journals(scratch: Path, *, is_tiny: bool) -> Path:
 def _record_all(folder: Path, hour_s: int) -> None:
     now_s = int(time.time())
 
-    def record(name: str, periods: Sequence[tuple[Mood, int]], hours_ago: int = 0) -> None:
+    def record(name: str, periods: Sequence[tuple[ClusterActivity, int]], hours_ago: int = 0) -> None:
         moods = [mood for mood, hours in periods for _hour in range(hours)]
         _record_run(folder / name, moods, now_s - hours_ago * hour_s, hour_s)
 
@@ -59,17 +59,17 @@ def _record_all(folder: Path, hour_s: int) -> None:
     record("bad hour", [("elections", 1)])
 
 
-def _record_run(path: Path, moods: Sequence[Mood], end_s: int, hour_s: int) -> None:
+def _record_run(path: Path, moods: Sequence[ClusterActivity], end_s: int, hour_s: int) -> None:
     """Append a run with one hour per mood, and show the progress."""
     print(f"Recording {len(moods)} h into {path} …", file=sys.stderr)
     progress = ProgressLine(sys.stderr)
 
-    def mood_at(second: int) -> Mood:
+    def activity_at(second: int) -> ClusterActivity:
         hour = second // hour_s
         progress.show(f"hour {hour + 1} of {len(moods)}")
         return moods[hour]
 
-    asyncio.run(record_days(path, end_s, len(moods) * hour_s, mood_at))
+    asyncio.run(record_days(path, end_s, len(moods) * hour_s, activity_at))
     progress.clear()
 
 

@@ -21,7 +21,7 @@ import aiohttp
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from tests.support.etcd.cluster import Cluster, free_port
 from tests.support.nats.processes import NatsServer, ServerProcess, create_accounts
-from tests.support.nats.shares import division_errors, open_metrics, read_share
+from tests.support.nats.shares import distribution_errors, open_metrics, read_share
 from tests.tools.chaos.plan import JOIN, TOTAL_FAULT, ClusterPlan, Moment, RecorderFault, Wave
 from tests.tools.chaos.receiver import WEBHOOK_FAULTS, ClusterFault, Receiver, Verdict, failing_periods, judge
 from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, MAX_UNWATCHED_S, Period, longest_unwatched_s, response_times
@@ -331,7 +331,7 @@ class ChaosSetup:
                 current_problems += [
                     f"no heartbeat from {gateway.sender}" for gateway in gateways if gateway.sender not in beating
                 ]
-            return current_problems or division_errors(
+            return current_problems or distribution_errors(
                 self._clusters, [await read_share(gateway.port) for gateway in gateways]
             )
 

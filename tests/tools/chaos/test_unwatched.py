@@ -9,7 +9,7 @@ from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, line_of
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_protocol.timestamps import NS
-from tests.support.nats.shares import Share, division_errors
+from tests.support.nats.shares import Share, distribution_errors
 from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, Period, longest_unwatched_s, response_times
 
 
@@ -41,6 +41,6 @@ def test_cluster_needs_two_watchers_and_one_lease_holder() -> None:
     holder = Share({"a"}, {"a"})
     standby = Share({"a"}, ())
     idle = Share((), ())
-    assert division_errors(["a"], [holder]) == division_errors(["a"], [holder, standby, idle]) == []
+    assert distribution_errors(["a"], [holder]) == distribution_errors(["a"], [holder, standby, idle]) == []
     for others in ((idle,), (holder,), (standby, standby), (standby, None)):
-        assert division_errors(["a"], [holder, *others])
+        assert distribution_errors(["a"], [holder, *others])

@@ -45,7 +45,7 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_system.tasks import Tasks
 from tests.support.qt.connection_checks import add_results
-from tests.support.qt.steps import arrived
+from tests.support.qt.steps import wait_for_selection
 from tests.support.waiting import until
 from tests.tools.gallery.stage import PROFILES, Stage
 from tests.tools.gallery.states import STATES
@@ -155,7 +155,7 @@ def _past_incident(part: Find) -> Find:
         stage.window.view.navigator.open_incident(
             next(body for body in bodies if isinstance(body, Incident) and body.until_ns)
         )
-        await arrived(stage.window)
+        await wait_for_selection(stage.window)
         await stage.settle()
         return await part(stage)
 

@@ -19,8 +19,8 @@ from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
 from tests.support.fakes import NS, FakeDemo, FakeHost, select_event
-from tests.support.qt.steps import arrived
-from tests.support.recordings import open_recorder, written
+from tests.support.qt.steps import wait_for_selection
+from tests.support.recordings import open_recorder, wait_until_written
 from tests.support.waiting import until
 from tests.support.window import main_window
 from tests.tools.gallery.clusters import GalleryCluster
@@ -146,7 +146,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     numbers = {event.type: number for number, event in enumerate(log.events(0), log.first)}
     if leader_lost := numbers.get("leader_lost"):
         fake.monitor.put_note(new_note("Who pulled the plug?", fake.now_ns, log[leader_lost].at_ns, event=leader_lost))
-    await written(fake)
+    await wait_until_written(fake)
     window.view.navigator.show(stage.host.opened[0])
     if state.selects:
         select_event(window.view, numbers[state.selects])
@@ -156,7 +156,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
             await cluster.run(state.goes_on_s)
         case "replay":
             window.view.navigator.select_time(fake.now_ns - 17 * NS)
-            await arrived(window)
+            await wait_for_selection(window)
         case "faults":
             window.view.navigator.open_page("demo")
         case _:

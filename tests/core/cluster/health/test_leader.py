@@ -5,8 +5,8 @@ import pytest
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_protocol.endpoints import RestCall
-from tests.core.cluster.reporting import report, viewed, watched
-from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer, three_live, types
+from tests.core.cluster.reporting import evaluated_state, monitored_driver, report
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer, three_node_driver, types
 
 
 def test_own_leadership_claim_has_priority() -> None:
@@ -44,7 +44,7 @@ def test_stale_follower_does_not_depose_leader(reported_leader: str) -> None:
 
 
 def test_follower_cannot_lead_its_term_again() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.frame("node1", "state_change", {"old_state": "Leader", "new_state": "Follower", "term": 1})
     driver.wait(0.1)
     driver.status("node2")  # it still follows node1
@@ -53,7 +53,7 @@ def test_follower_cannot_lead_its_term_again() -> None:
 
 
 def test_no_leader_requires_leaderless_majority() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.wait(STATUS_PERIOD_S)
     driver.status("node2", "Candidate", 2, leader="")
     assert driver.state.health.has_leader is not False
@@ -106,14 +106,14 @@ def test_leader_of_half_of_the_members_cannot_write() -> None:
         driver.frame(
             "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
         )
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.headline == "No leader, writes are stopped"
     assert health.detail.endswith("No candidate gets the votes of a majority.")
     assert health.members["node1"].reachability is Reachability.UNKNOWN
 
 
 def test_leader_whose_gateway_is_down_still_leads_its_term() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.phase("node1", Phase.BACKOFF, Cause.REFUSED)
     health = report(driver, reporting=("node2", "node3"))
     assert health.leader == "node1"
@@ -126,7 +126,7 @@ def test_leader_whose_gateway_is_down_still_leads_its_term() -> None:
 
 
 def test_leader_known_despite_duplicate_node_id() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.status("node3", node="node2", members=THREE, leader="node1")
     driver.wait(STATUS_PERIOD_S)
     driver.beat(but=("node3",))
@@ -134,7 +134,7 @@ def test_leader_known_despite_duplicate_node_id() -> None:
     driver.wait(2)
     driver.status("node2")
     driver.status("node3", "Candidate", node="node2", leader="")
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.leader == "node1"
     assert health.headline == "Two processes claim the id node2"
 
@@ -147,10 +147,10 @@ def test_leader_in_the_status_of_a_candidate_is_ignored() -> None:
 
 
 def test_leaders_in_different_terms_are_no_split_brain() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.status("node3", "Leader", 2, 110, leader="node3")
-    assert "split_brain" not in [finding.cause for finding in viewed(driver).health.findings]
+    assert "split_brain" not in [finding.cause for finding in evaluated_state(driver).health.findings]
     assert driver.state.health.leader == "node3"
 
 

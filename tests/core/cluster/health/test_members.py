@@ -6,14 +6,14 @@ from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_protocol.messages import PeerChange
-from tests.core.cluster.reporting import viewed, watched
+from tests.core.cluster.reporting import evaluated_state, monitored_driver
 from tests.replays.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer, three_live, types
+from tests.support.reducer_driver import NS, START_S, THREE, ReducerDriver, latency, peer, three_node_driver, types
 
 
 def test_pushed_peer_change_updates_the_members_immediately() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     addition = {"event_type": "added", "peer_id": "node4", "peer_address": "localhost:8004"}
     assert types(driver.frame("node1", "peer_change", addition)) == ["peer_change"]
     assert list(driver.state.nodes) == [*THREE, "node4"]
@@ -29,7 +29,7 @@ def test_pushed_peer_change_updates_the_members_immediately() -> None:
 
 
 def test_unknown_peer_change_does_not_change_the_members() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame(
         "node1", "peer_change", {"event_type": "updated", "peer_id": "node4", "peer_address": "localhost:8004"}
     )
@@ -37,7 +37,7 @@ def test_unknown_peer_change_does_not_change_the_members() -> None:
 
 
 def test_missing_peer_change_is_inferred_once() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     four = (*THREE, "node4")
     events = driver.beat(members=four, but=("node4",))
@@ -53,7 +53,7 @@ def test_missing_peer_change_is_inferred_once() -> None:
 
 
 def test_removed_member_has_no_open_gaps() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.wait(2)
@@ -112,7 +112,7 @@ def test_first_status_without_a_leader_adds_members() -> None:
 
 
 def test_member_that_was_just_added_again_is_not_unreachable() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.frame("node1", "peer_change", {"peer_id": "node3", "event_type": "removed"})
     driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
     driver.wait(STATUS_PERIOD_S)
@@ -122,7 +122,7 @@ def test_member_that_was_just_added_again_is_not_unreachable() -> None:
     driver.frame(
         "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
     )
-    assert viewed(driver).health.members["node3"].reachability is Reachability.UNKNOWN
+    assert evaluated_state(driver).health.members["node3"].reachability is Reachability.UNKNOWN
 
 
 @pytest.mark.slow

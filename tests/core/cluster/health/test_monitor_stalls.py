@@ -43,7 +43,7 @@ def test_late_ticks_do_not_mark_members_missing() -> None:
 
 def test_suspend_detected_when_status_precedes_tick() -> None:
     cluster = FakeEtcdCluster()
-    cluster.hurry(62)
+    cluster.fast_forward(62)
     assert [((span.until_ns or 0) - span.since_ns) // NS for span in cluster.state.blind_spans] == [60]
 
 

@@ -20,7 +20,7 @@ from helios_protocol.timestamps import NS, format_timestamp
 from tests.core.cluster.health.spec_cluster import FIVE, FakeSpecCluster, address_of
 from tests.replays.simulation.spellings import SPELLINGS
 from tests.support.reducer_driver import THREE, ReducerDriver
-from tests.support.spec_messages import GATEWAY, Guide
+from tests.support.spec_messages import GATEWAY, SpecDriver
 
 
 @pytest.mark.slow
@@ -570,7 +570,7 @@ def test_ping_that_is_never_answered_makes_no_later_one_slow() -> None:
 
 @pytest.mark.parametrize("commits", [1, 50])
 def test_stalled_apply_persists_between_statuses(commits: int) -> None:
-    driver = Guide()
+    driver = SpecDriver()
     headlines = []
     driver.run(30)
     index = driver.data["commit_index"]

@@ -4,13 +4,13 @@ import pytest
 
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Diagnosis, Phase
-from tests.core.cluster.reporting import report, viewed, watched
+from tests.core.cluster.reporting import evaluated_state, monitored_driver, report
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDriver, latency, peer, types
 
 
 def test_running_node_lost_by_leader_is_partitioned() -> None:
-    health = report(watched(*THREE), lost=("node3",))
+    health = report(monitored_driver(*THREE), lost=("node3",))
     assert health.text == "node3 is partitioned. Writes work on node1 and node2. One more failure stops them."
     assert health.level == Health.DEGRADED
     assert health.tolerance == 0
@@ -39,13 +39,13 @@ def test_stopped_peer_errors_identify_partitioned_node(
             driver.real_status(node, role, term, commit=100, members=THREE)
             stopped_peer = peer("node3", reachable=False, errors=step if node in failing and step > first_step else 1)
             driver.frame(node, "latency", latency(peer(other) | silent, stopped_peer | silent))
-        members = viewed(driver).health.members.items()
+        members = evaluated_state(driver).health.members.items()
         partitioned_nodes |= {node for node, member in members if member.reachability is Reachability.PARTITIONED}
     assert partitioned_nodes == partitioned
 
 
 def test_node_without_any_report_is_unreachable() -> None:
-    health = report(watched(*THREE), lost=("node3",), reporting=("node1", "node2"))
+    health = report(monitored_driver(*THREE), lost=("node3",), reporting=("node1", "node2"))
     assert health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
@@ -62,7 +62,7 @@ def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
         driver.frame(
             "node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in last_contacts.items()))
         )
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     for node in ("node4", "node5"):
         expected = Reachability.UNREACHABLE if node in silent else Reachability.PARTITIONED
         assert health.members[node].reachability is expected
@@ -72,23 +72,23 @@ def test_partition_names_its_sides(silent: tuple[str, ...]) -> None:
 
 
 def test_stopped_node_is_unreachable_as_its_own_gateway_says() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.frame("node3", "status", STOPPED)
     report(driver, lost=("node3",), reporting=("node1", "node2"))
     assert driver.state.health.members["node3"].reachability is Reachability.UNREACHABLE
 
 
 def test_writes_still_work_after_member_restart() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     report(driver, lost=("node3",), reporting=("node1", "node2"))
     driver.live("node3")
     driver.status("node3")
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.detail == "node3 is running, but has not responded to node1 recently. Writes work."
 
 
 def test_late_report_dates_contact_by_gateway_clock() -> None:
-    driver = watched("node1")
+    driver = monitored_driver("node1")
     made_s = START_S + 15
     stamp = {"timestamp": "2027-01-15T08:00:15Z"}
     driver.wait(6)
@@ -99,12 +99,12 @@ def test_late_report_dates_contact_by_gateway_clock() -> None:
 
 
 def test_candidate_that_never_wins_may_be_partitioned() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     for term in (2, 3):
         driver.wait(STATUS_PERIOD_S)
         for node in THREE:
             driver.status(node, "Candidate", term, leader="")
-    health = viewed(driver).health
+    health = evaluated_state(driver).health
     assert health.has_leader is False
     assert health.tolerance is None
     assert {member.reachability for member in health.members.values()} == {Reachability.UNKNOWN}
@@ -116,7 +116,7 @@ def test_gateway_without_any_message_does_not_affect_its_node() -> None:
     driver.live("node1")
     driver.status("node1", "Leader")
     assert driver.state.health.leader == "node1"
-    assert not viewed(driver).health.members["node3"].is_lost
+    assert not evaluated_state(driver).health.members["node3"].is_lost
 
 
 def test_node_without_status_uses_connection_name() -> None:
@@ -132,11 +132,11 @@ def test_only_the_leader_reports_unreachable_peers() -> None:
     driver.wait(1)
     for reporter in ("node2", "node1"):
         driver.frame(reporter, "latency", latency(peer("node3", reachable=False, errors=5)))
-        assert viewed(driver).health.members["node3"].is_lost is (reporter == "node1")
+        assert evaluated_state(driver).health.members["node3"].is_lost is (reporter == "node1")
 
 
 def test_member_participates_despite_refusing_gateway() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     driver.phase("node3", Phase.BACKOFF, Cause.REFUSED)
     health = report(driver, reporting=("node1", "node2"))
     assert health.members["node3"].reachability == Reachability.REACHABLE
@@ -146,7 +146,7 @@ def test_member_participates_despite_refusing_gateway() -> None:
 
 
 def test_recovery_requires_leader_contact() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     report(driver, lost=("node3",))
     assert [name for name in types(driver.events) if name.startswith("node_")] == ["node_unreachable"]
     report(driver)

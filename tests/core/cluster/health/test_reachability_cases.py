@@ -16,11 +16,11 @@ from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from tests.core.cluster.health.spec_cluster import FakeSpecCluster
-from tests.core.cluster.reporting import report, watched
+from tests.core.cluster.reporting import monitored_driver, report
 from tests.replays.lab import replay
 from tests.replays.sequences import recording
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.reducer_driver import NS, STOPPED, THREE, latency, peer, three_live
+from tests.support.reducer_driver import NS, STOPPED, THREE, latency, peer, three_node_driver
 
 NEEDED_BY: Final = {
     "silent": "plain-follower-killed-for-good",
@@ -91,7 +91,7 @@ def test_unanswered_leader_blamed_with_several_followers(nodes: tuple[str, ...],
 
 
 def test_leader_not_blamed_when_followers_are_down() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for node in THREE[1:]:
         driver.frame(node, "error", STOPPED)
     assert [reachability_and_reason(evaluate_member(driver.state, node, Leadership(False))) for node in THREE[:2]] == [
@@ -101,7 +101,7 @@ def test_leader_not_blamed_when_followers_are_down() -> None:
 
 
 def test_slow_link_is_no_fault_of_the_member() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.phase("node2", Phase.LIVE, Cause.SLOW_LINK)
     assert reachability_and_reason(evaluate_member(driver.state, "node2")) == (
         "unknown",
@@ -110,7 +110,7 @@ def test_slow_link_is_no_fault_of_the_member() -> None:
 
 
 def test_member_silent_soon_after_loss_not_partitioned() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     lost_s = driver.now_ns // NS
     driver.wait(2.5)
     driver.beat(commit=100)
@@ -181,6 +181,6 @@ def test_candidate_implies_leader_loss_only_after_exit(cause: Cause, is_replaced
 
 
 def test_reelected_leader_without_gateway_is_not_lost() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     report(driver, "node1", 2, reporting=THREE[1:])
     assert not MemberFacts("node1", Evidence(driver.state), Leadership(), None).is_replaced_leader

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause
-from tests.core.cluster.reporting import report, watched
+from tests.core.cluster.reporting import monitored_driver, report
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, latency, peer
 
@@ -59,7 +59,7 @@ def test_pending_follower_entries_are_ignored() -> None:
 
 
 def test_no_quorum_stops_writes() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     for node in ("node2", "node3"):
         driver.frame(node, "error", STOPPED)
     health = report(driver, lost=("node2", "node3"), reporting=("node1",), is_writing=False)
@@ -69,7 +69,7 @@ def test_no_quorum_stops_writes() -> None:
 
 
 def test_writes_unknown_if_unreported_quorum_possible() -> None:
-    driver = watched("node3")
+    driver = monitored_driver("node3")
     for term in range(2, 8):
         driver.status("node3", "Candidate", term, leader="")
         driver.wait(STATUS_PERIOD_S)

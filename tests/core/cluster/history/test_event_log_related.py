@@ -4,12 +4,12 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.history.event_log import MAX_RELATED, EventLog, Relation, related_events, relation
 from helios_desktop.core.model.event import Event
-from tests.support.reducer_driver import STOPPED, ReducerDriver, three_live
+from tests.support.reducer_driver import STOPPED, ReducerDriver, three_node_driver
 
 
 def election() -> ReducerDriver:
     """Play a cluster: node1 is down, node3 is elected, node1 comes back."""
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(20)
     driver.beat()
     driver.wait(2)

@@ -12,7 +12,7 @@ from helios_desktop.core.model.incident import Certainty, Outage
 from helios_desktop.core.model.member_report import Role
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.times import TimeBounds
-from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDriver, three_live
+from tests.support.reducer_driver import NS, START_S, STOPPED, THREE, ReducerDriver, three_node_driver
 
 START_NS = START_S * NS
 Roles = list[tuple[str, int | None, int, int]]
@@ -27,7 +27,7 @@ def roles_of(driver: ReducerDriver, node: str) -> Roles:
 
 
 def test_election_changes_the_role_history_of_each_node() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Candidate", "term": 2})
     driver.wait(1)
@@ -40,7 +40,7 @@ def test_election_changes_the_role_history_of_each_node() -> None:
 
 
 def test_role_is_unknown_without_a_status() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(3)
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -53,7 +53,7 @@ def test_role_is_unknown_without_a_status() -> None:
 
 
 def test_stopped_node_is_unreachable_without_a_term() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.beat(but=("node3",))
     driver.frame("node3", "error", STOPPED)
@@ -64,7 +64,7 @@ def test_stopped_node_is_unreachable_without_a_term() -> None:
 
 
 def test_removed_member_keeps_its_role_history() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.frame("node1", "peer_change", {"event_type": "removed", "peer_id": "node3"})
     driver.wait(5)
@@ -89,7 +89,7 @@ def test_cluster_reset_ends_the_role_history() -> None:
 
 
 def test_role_history_stays_the_same_object_if_no_role_changes() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     spans = driver.state.role_spans
     driver.wait(5)
     driver.beat(commit=200)
@@ -145,7 +145,7 @@ def leaders_of(driver: ReducerDriver) -> list[tuple[str | None, bool, int, int]]
 
 def election() -> ReducerDriver:
     """Play a cluster with node1 as leader for 10 s, none for 5 s, and node2 for 5 s."""
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.beat()
     driver.wait(5)

@@ -14,7 +14,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.recordings.saving import save
 from tests.support.fakes import NS, FakeCluster
-from tests.support.recordings import NODES, begin, go_on, written
+from tests.support.recordings import NODES, advance_cluster, start_recorded_cluster, wait_until_written
 from tests.support.spec_server import EXAMPLES
 
 
@@ -25,7 +25,7 @@ def with_metrics(count: int) -> FakeCluster:
         fake.frame(
             node, "custom_metrics", {f"m{number}": {"type": "gauge", "value": number} for number in range(count)}
         )
-    go_on(fake, 5)
+    advance_cluster(fake, 5)
     return fake
 
 
@@ -59,7 +59,7 @@ def test_checkpoints_include_old_gauge_and_its_end() -> None:
     store = fake.monitor.series
     key = SeriesKey("gauge", "m7", "value", "node2")
     stored_versions = versions(store)
-    go_on(fake, 100)
+    advance_cluster(fake, 100)
     ongoing_samples = new_samples(store, stored_versions)
     fake.phase("node2", Phase.BACKOFF, Cause.REFUSED)
     for checkpoints, holds in (
@@ -114,7 +114,7 @@ def test_invalid_or_reset_value_ends_previous_value() -> None:
 
 @pytest.mark.slow
 async def test_saved_part_has_the_history_of_a_chosen_metric(tmp_path: Path) -> None:
-    fake = await begin(tmp_path / "whole.journal")
+    fake = await start_recorded_cluster(tmp_path / "whole.journal")
     fake.go_live()
     since_ns = fake.now_ns + 50 * NS
     choose_metrics(fake.monitor.series, fake.monitor.state, ("m99",))
@@ -122,8 +122,8 @@ async def test_saved_part_has_the_history_of_a_chosen_metric(tmp_path: Path) -> 
         fake.frame(
             "node1", "custom_metrics", {f"m{number}": {"type": "gauge", "value": value} for number in range(100)}
         )
-        go_on(fake, 5)
-    path = await written(fake)
+        advance_cluster(fake, 5)
+    path = await wait_until_written(fake)
     await fake.monitor.close_recording()
     save(path, part := tmp_path / "part.helios", fake.now_ns, since_ns=since_ns, until_ns=since_ns + 50 * NS)
     series = (await open_replay(part, fake.monitor.config)).series.get(SeriesKey("gauge", "m99", "value", "node1"))
@@ -133,7 +133,7 @@ async def test_saved_part_has_the_history_of_a_chosen_metric(tmp_path: Path) -> 
 
 def set_gauges(fake: FakeCluster, numbers: Iterable[int], value: int) -> None:
     fake.frame("node1", "custom_metrics", {f"m{number}": {"type": "gauge", "value": value} for number in numbers})
-    go_on(fake, 1)
+    advance_cluster(fake, 1)
 
 
 def test_changing_metric_evicts_constant_metric() -> None:
@@ -159,6 +159,6 @@ def test_changing_metrics_keep_history_until_idle() -> None:
         set_gauges(fake, range(100), value)
         assert names_with_history(fake.monitor.series) == names
 
-    go_on(fake, 310)
+    advance_cluster(fake, 310)
     set_gauges(fake, [99], 902)
     assert "m99" in names_with_history(fake.monitor.series)

@@ -20,7 +20,7 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.cluster.ingest.numbered import numbered_status
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
-from tests.support.reducer_driver import START_S, STOPPED, ReducerDriver, latency, peer, three_live
+from tests.support.reducer_driver import START_S, STOPPED, ReducerDriver, latency, peer, three_node_driver
 
 RATE = SeriesKey("commit_rate", "", "value")
 
@@ -98,7 +98,7 @@ def test_breaks_are_dropped_with_their_samples() -> None:
 
 
 def test_commit_rate_comes_from_the_leaders_status() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for commit in (150, 250):
         driver.wait(5)
         driver.beat(commit=commit)
@@ -110,7 +110,7 @@ def test_commit_rate_comes_from_the_leaders_status() -> None:
 
 
 def test_latency_series_come_only_from_the_leader() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     payload = latency(peer("node2", p50=1.5), peer("node3", p50=2.5))
     for reported_peer in payload["peers"].values():
         reported_peer["append_entries"]["p99_value_ms"] = 3.0
@@ -189,7 +189,7 @@ def test_mix_of_all_rpcs_has_its_own_series() -> None:
 
 
 def test_stale_peer_latency_adds_no_sample() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for contact_s in (1, 2, 2, 2, 5):
         driver.wait(1)
         driver.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": int(START_S) + contact_s}))
@@ -199,7 +199,7 @@ def test_stale_peer_latency_adds_no_sample() -> None:
 
 
 def test_metric_not_repeated_after_unsubscribe() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node1", "custom_metrics", {"metrics": {"queue": {"type": "gauge", "value": 5}}})
     for topics in (ALL_TOPICS, ALL_TOPICS - {Topic.CUSTOM_METRICS}, ALL_TOPICS):
         driver.text("node1", subscribe_frame(topics), Kind.SENT)
@@ -211,7 +211,7 @@ def test_metric_not_repeated_after_unsubscribe() -> None:
 
 
 def test_series_have_a_break_at_each_gap() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     payload = latency(peer("node2"))
     key = SeriesKey("peer", "node2", "p50")
     for _ in range(3):
@@ -233,7 +233,7 @@ def test_series_have_a_break_at_each_gap() -> None:
 
 
 def test_no_commit_rate_across_a_restart_or_gap() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.status("node1", "Leader", commit=5)
     assert rates(driver) == []
@@ -245,7 +245,7 @@ def test_no_commit_rate_across_a_restart_or_gap() -> None:
 
 
 def test_new_leader_begins_a_new_segment() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for commit in (110, 120):
         driver.wait(5)
         driver.beat(commit=commit)
@@ -269,7 +269,7 @@ def values(driver: ReducerDriver, key: SeriesKey) -> list[float]:
 
 
 def test_follower_lag_sampled_each_period_unless_down() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for behind in (30, 20):
         driver.wait(5)
         driver.status("node1", "Leader", commit=500)
@@ -285,7 +285,7 @@ def test_follower_lag_sampled_each_period_unless_down() -> None:
 
 
 def test_lag_of_another_leader_begins_a_new_segment() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.beat(commit=120)
     driver.wait(5)
@@ -294,7 +294,7 @@ def test_lag_of_another_leader_begins_a_new_segment() -> None:
 
 
 def test_term_series_rises_with_its_message() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(7)
     driver.beat("node2", 2, 130)
     driver.wait(5)
@@ -304,7 +304,7 @@ def test_term_series_rises_with_its_message() -> None:
 
 
 def test_merged_series_break_at_data_gap() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.beat(commit=110)
     for node in ("node1", "node2", "node3"):
@@ -372,7 +372,7 @@ def test_counter_has_no_peak_when_its_node_is_back() -> None:
 
 
 def test_close_statuses_do_not_zero_commit_rate() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for wait_s, commit in ((5, 200), (1, 200), (4, 300), (1, 300), (1, 300), (1, 300)):
         driver.wait(wait_s)
         driver.beat(commit=commit)

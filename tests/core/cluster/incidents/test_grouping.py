@@ -7,7 +7,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.times import TimeBounds
-from tests.core.cluster.reporting import report, watched
+from tests.core.cluster.reporting import monitored_driver, report
 from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, types
 
 
@@ -21,7 +21,7 @@ def incidents(driver: ReducerDriver) -> list[Incident]:
 
 
 def test_stopped_member_is_one_incident_until_it_is_back() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     stopped_ns = driver.now_ns
     stop(driver, "node3")
     (open_incident,) = driver.state.open_incidents
@@ -39,7 +39,7 @@ def test_stopped_member_is_one_incident_until_it_is_back() -> None:
 
 
 def test_incident_is_not_resolved_without_reports() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     stop(driver, "node3")
     for node in THREE:
         driver.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
@@ -49,7 +49,7 @@ def test_incident_is_not_resolved_without_reports() -> None:
 
 
 def test_incident_that_comes_back_soon_continues() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     stop(driver, "node3")
     report(driver)
     report(driver)
@@ -60,7 +60,7 @@ def test_incident_that_comes_back_soon_continues() -> None:
 
 
 def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
-    driver = watched(*THREE)
+    driver = monitored_driver(*THREE)
     stop(driver, "node1", "node2", 2)
     (incident,) = driver.state.open_incidents
     assert incident.cause == "stopped"

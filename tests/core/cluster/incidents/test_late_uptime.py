@@ -3,7 +3,7 @@
 import pytest
 
 from tests.core.cluster.health.spec_cluster import FakeSpecCluster
-from tests.support.timelines import followed, rows_of
+from tests.support.timelines import build_live_timeline, rows_of
 
 
 def recovered_cluster(*, has_uptime: bool) -> FakeSpecCluster:
@@ -17,7 +17,7 @@ def recovered_cluster(*, has_uptime: bool) -> FakeSpecCluster:
 
 
 def fault_count(cluster: FakeSpecCluster) -> int:
-    return sum(row.type == "fault" for row in rows_of(followed(cluster.observations)))
+    return sum(row.type == "fault" for row in rows_of(build_live_timeline(cluster.observations)))
 
 
 @pytest.mark.parametrize("has_uptime", [False, True])

@@ -15,7 +15,7 @@ from helios_protocol.messages import Malformed, Unknown
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.timestamps import format_timestamp
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.reducer_driver import NS, THREE, ReducerDriver, real_data, three_live, types
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, go_status_data, three_node_driver, types
 from tests.support.spec_messages import UNSUBSCRIBE_FRAME
 
 
@@ -41,7 +41,7 @@ def test_malformed_messages_are_counted_and_logged() -> None:
 
 
 def test_received_type_with_the_name_of_an_inferred_one_is_kept() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     (event,) = driver.frame("node1", "leader_lost", {})
     assert isinstance(event.body, Unknown)
     assert driver.state.health.leader == "node1"
@@ -67,7 +67,7 @@ def test_state_has_the_time_of_the_last_observation() -> None:
 
 
 def test_confirmed_subscriptions_end_with_the_connection() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     assert driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     assert not driver.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
@@ -173,14 +173,14 @@ def test_unchanged_subscription_keeps_topics_confirmed() -> None:
 
 
 def test_unsubscribe_turns_all_topics_off() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT)
     assert {gap.topic for gap in driver.state.off_spans} == set(Topic)
     assert not any(topic.requested for topic in driver.observer("node1").traffic.topics.values())
 
 
 def test_disconnecting_begins_a_gap() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.phase("node1", Phase.CLOSED, Cause.ASKED)
     (gap,) = driver.state.gaps
     assert gap.observer == "node1"
@@ -190,7 +190,7 @@ def test_disconnecting_begins_a_gap() -> None:
 
 
 def test_topics_turned_on_together_each_end_their_gap() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}), Kind.SENT)
     driver.wait(1)
     events = driver.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
@@ -234,7 +234,7 @@ def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
 
 
 def test_lost_connection_is_a_gap_and_an_event_when_it_ends() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(1)
     (loss,) = driver.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
     assert loss.type == "connection_lost"
@@ -249,7 +249,7 @@ def test_lost_connection_is_a_gap_and_an_event_when_it_ends() -> None:
 
 
 def test_gap_after_a_timeout_begins_with_the_last_message() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     last_ns = driver.now_ns
     driver.wait(30)
     driver.phase("node2", Phase.BACKOFF, Cause.SILENT)
@@ -295,7 +295,7 @@ def test_connection_name_identifies_node_until_status() -> None:
 def test_connection_after_polling_makes_nothing_stale() -> None:
     driver = ReducerDriver()
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 3, 5, THREE))
     driver.phase("node1", Phase.LIVE)
     assert not driver.node("node1").is_stale
 
@@ -309,7 +309,7 @@ def test_connection_events_only_for_changes() -> None:
 
 
 def test_two_missing_statuses_are_a_status_timeout() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(5)
     driver.beat()
     since_ns = driver.now_ns
@@ -334,7 +334,7 @@ def test_two_missing_statuses_are_a_status_timeout() -> None:
 
 
 def test_no_status_timeout_without_a_subscription() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for node in ("node1", "node2", "node3"):
         driver.text(node, subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
     assert driver.wait(20) == ()
@@ -342,14 +342,14 @@ def test_no_status_timeout_without_a_subscription() -> None:
 
 
 def test_token_refresh_is_not_an_event() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     text = '{"phase":"live","token_expires_at_ns":5}'
     assert driver.text("node1", text, Kind.CONNECTION) == ()
     assert driver.observer("node1").connection.token_expires_at_ns == 5
 
 
 def test_invalid_connection_change_is_ignored() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     before = driver.state
     for kind in (Kind.CONNECTION, Kind.SENT, Kind.REST):
         driver.now_ns += NS

@@ -15,7 +15,7 @@ from helios_protocol.endpoints import RestCall
 from helios_protocol.subscription import PING_FRAME, subscribe_frame
 from helios_protocol.topics import ALL_TOPICS, Topic
 from tests.core.cluster.ingest.numbered import numbered_status
-from tests.support.reducer_driver import THREE, ReducerDriver, real_data
+from tests.support.reducer_driver import THREE, ReducerDriver, go_status_data
 
 METRICS = ("custom_metrics", {"load": {"type": "gauge", "value": 1.0, "help": ""}})
 
@@ -109,7 +109,7 @@ def test_rest_responses_applied_after_short_resume() -> None:
         numbered_status(driver, "node1", seq, seq - 1)
     driver.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 50, THREE))
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 3, 50, THREE))
     assert driver.state.health.leader == "node1"
     assert driver.state.term == 3
     assert driver.commit_index == 50

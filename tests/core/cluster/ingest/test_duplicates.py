@@ -8,7 +8,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_protocol.endpoints import RestCall
 from helios_protocol.messages import CustomMetrics, Metric, PeerChange, Snapshot, StateChange
-from tests.support.reducer_driver import NS, THREE, ReducerDriver, keep, three_live, types
+from tests.support.reducer_driver import NS, THREE, ReducerDriver, merge_events, three_node_driver, types
 
 COUNTER = {"type": "counter", "help": "", "value": 1}
 UNREADABLE: dict[str, object] = {"type": 7}
@@ -132,7 +132,7 @@ def test_late_push_is_another_event() -> None:
 
 
 def test_peer_change_from_several_nodes_is_one_event() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     change = {"event_type": "added", "peer_id": "node4", "peer_address": "node4:1"}
     for node in THREE:
         driver.frame(node, "peer_change", change)
@@ -145,7 +145,7 @@ def test_peer_change_from_several_nodes_is_one_event() -> None:
 
 @pytest.mark.parametrize("addresses", [("", "node4:1"), ("node4:1", "")])
 def test_push_of_one_member_is_completed_by_another(addresses: tuple[str, str]) -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for second, (node, address) in enumerate(zip(THREE, addresses, strict=False)):
         change = {"event_type": "added", "peer_id": "node4", "peer_address": address}
         driver.frame(node, "peer_change", change, timestamp=f"2026-11-23T08:00:0{second}Z")
@@ -156,7 +156,7 @@ def test_push_of_one_member_is_completed_by_another(addresses: tuple[str, str]) 
 
 
 def test_missing_old_role_is_filled_in() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 2})
     (event,) = of_type(driver, "state_change")
     assert event.body == StateChange("Follower", "Candidate", 2)
@@ -317,7 +317,7 @@ def test_completion_of_a_dropped_event_is_not_kept() -> None:
     (_status, _inferred_event, *_rest) = driver.real_status("node2", "Candidate", 6)
     completions = driver.frame("node2", "state_change", {"old_state": "", "new_state": "Candidate", "term": 0})
     retained_events: list[Event] = []
-    keep(retained_events, completions)
+    merge_events(retained_events, completions)
     log = EventLog(8)
     assert retained_events == [*completions]
     assert log.extend(completions) == [NOT_KEPT]

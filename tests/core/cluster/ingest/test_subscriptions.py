@@ -5,7 +5,7 @@ from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.observation import Kind
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.topics import ALL_TOPICS, Topic
-from tests.support.reducer_driver import ReducerDriver, three_live
+from tests.support.reducer_driver import ReducerDriver, three_node_driver
 
 
 def subscribe(driver: ReducerDriver, topics: frozenset[Topic]) -> list[str]:
@@ -15,7 +15,7 @@ def subscribe(driver: ReducerDriver, topics: frozenset[Topic]) -> list[str]:
 
 
 def test_switch_is_one_event_for_all_gateways_and_no_gap() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     assert subscribe(driver, ALL_TOPICS - {Topic.LATENCY}) == ["Subscription turned off: Latency"]
     since_ns = driver.now_ns
     assert off_since_ns(driver.state, Topic.LATENCY) == since_ns

@@ -12,7 +12,17 @@ from helios_protocol.messages import StateChange
 from helios_protocol.subscription import subscribe_frame
 from helios_protocol.timestamps import format_timestamp
 from helios_protocol.topics import Topic
-from tests.support.reducer_driver import NS, STOPPED, THREE, ReducerDriver, latency, peer, real_data, three_live, types
+from tests.support.reducer_driver import (
+    NS,
+    STOPPED,
+    THREE,
+    ReducerDriver,
+    go_status_data,
+    latency,
+    peer,
+    three_node_driver,
+    types,
+)
 
 STAMP = "2026-11-23T08:00:{:02d}.{:09d}Z"
 
@@ -133,7 +143,7 @@ def test_role_change_after_server_clock_rollback() -> None:
 
 
 def test_same_change_can_repeat_if_timestamps_have_only_seconds() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     for event in ("added", "removed", "added"):
         change = {"event": event, "peer_id": "node4", "address": ""}
         driver.frame("node1", "peer_change", change, timestamp="2026-11-23T08:00:01Z")
@@ -142,7 +152,7 @@ def test_same_change_can_repeat_if_timestamps_have_only_seconds() -> None:
 
 
 def test_duplicate_push_is_one_event() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     change = {"event": "added", "peer_id": "node4", "address": ""}
     assert driver.frame("node1", "peer_change", change, timestamp=stamp(1)) != ()
     driver.frame("node1", "peer_change", {"event": "removed", "peer_id": "node4"}, timestamp=stamp(2))
@@ -163,7 +173,7 @@ def test_duplicate_pushes_are_detected_up_to_a_limit() -> None:
 
 
 def test_missed_statuses_are_estimated_only_for_go_gateways() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.live("gw:8443")
     for seconds in (5, 5, 15, 6):
         driver.wait(seconds)
@@ -239,7 +249,7 @@ def test_many_message_types_are_counted_as_other() -> None:
 
 
 def test_missing_ticks_mean_a_suspended_monitor() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.wait(2)
     driver.now_ns += 3_600 * NS
     # No status timeouts: it was this machine that was asleep.
@@ -255,20 +265,20 @@ def test_stale_rest_status_is_counted_but_not_applied() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
     driver.wait(1)
-    stale_data = real_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
+    stale_data = go_status_data("node1", "Follower", 5, 110, THREE) | {"uptime": "1m39s"}
     assert driver.rest("node1", RestCall.STATUS, stale_data) == ()
     assert driver.state.health.leader == "node1"
     assert driver.commit_index == 120
     assert ledger(driver).out_of_order == 1
     driver.wait(5)
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 130, THREE) | {"uptime": "1m48s"})
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 6, 130, THREE) | {"uptime": "1m48s"})
     assert driver.commit_index == 130
 
 
 def test_rest_response_does_not_hide_a_stale_status() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 100, timestamp=stamp(10))
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 100, THREE))
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 6, 100, THREE))
     driver.real_status("node1", "Follower", 5, 90, timestamp=stamp(5))
     assert driver.state.health.leader == "node1"
     assert ledger(driver).out_of_order == 1
@@ -277,7 +287,7 @@ def test_rest_response_does_not_hide_a_stale_status() -> None:
 def test_rest_status_of_the_same_second_is_applied() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, 120, uptime="1m42s")
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 6, 125, THREE) | {"uptime": "1m42s"})
     assert driver.commit_index == 125
     assert ledger(driver).out_of_order == 0
 
@@ -286,7 +296,7 @@ def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
     driver = ReducerDriver("node1")
     driver.real_status("node1", "Leader", 6, uptime="1m50s")
     driver.live("node1")
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Follower", 7, 100, THREE) | {"uptime": "5s"})
     assert driver.observer("node1").report.latest_term == 7
     assert ledger(driver).out_of_order == 0
 
@@ -294,7 +304,7 @@ def test_lower_uptime_from_rest_after_a_reconnect_is_a_restart() -> None:
 def test_lower_uptime_while_polling_is_one_restart() -> None:
     driver = ReducerDriver()
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
-    data = real_data("node1", "Follower", 3, 5, THREE)
+    data = go_status_data("node1", "Follower", 3, 5, THREE)
     old = {"current_uptime_ms": 90_000, "total_sessions": 1, "total_crashes": 0}
     new = {"current_uptime_ms": 1_000, "total_sessions": 2, "total_crashes": 1}
     driver.rest("node1", RestCall.STATUS, data | {"uptime": "1m30s", "uptime_stats": old})
@@ -313,7 +323,7 @@ def test_status_becomes_stale_in_every_phase(phase: Phase) -> None:
     driver = ReducerDriver()
     driver.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
     driver.phase("node1", phase)
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 3, 5, THREE))
     assert not driver.node("node1").is_stale
     driver.wait(12)
     assert driver.node("node1").is_stale
@@ -494,7 +504,7 @@ def test_only_newer_error_replaces_overdue_status() -> None:
 
 
 def test_peer_report_needs_more_than_reachable_flag() -> None:
-    driver = three_live()
+    driver = three_node_driver()
     driver.frame("node1", "latency", latency(peer("node2"), peer("node3")))
     before = driver.state.has_peer_reports
     driver.frame("node1", "latency", latency(peer("node2"), peer("node3", reachable=False, errors=9)))
@@ -539,6 +549,6 @@ def test_late_pong_round_trip_with_server_clock_ahead() -> None:
 
 def test_invalid_rest_field_is_reported_as_skipped() -> None:
     driver = ReducerDriver("node1")
-    driver.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 2, 100, THREE) | {"indices": "none"})
+    driver.rest("node1", RestCall.STATUS, go_status_data("node1", "Leader", 2, 100, THREE) | {"indices": "none"})
     assert driver.state.term == 2
     assert driver.observer("node1").skipped == "a part"

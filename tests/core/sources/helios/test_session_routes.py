@@ -20,7 +20,7 @@ from helios_desktop.core.sources.net.proxies import proxy_of
 from helios_protocol.endpoints import RECORDING_PATH
 from helios_system.compat import IS_WINDOWS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
-from tests.support.proxy import proxied
+from tests.support.proxy import running_proxy
 from tests.support.systems import posix_files, variables_with_case
 from tests.support.trust import server_tls, trusting
 
@@ -54,9 +54,9 @@ async def test_a_tls_server_name_replaces_the_host_of_the_address(authority: tru
 async def test_proxy_from_the_environment_is_used(authority: trustme.CA, monkeypatch: pytest.MonkeyPatch) -> None:
     async with (
         served(SmallGateway(), server_tls(authority, INTERNAL)) as address,
-        proxied(address.port, PROXY_LOGIN) as running_proxy,
+        running_proxy(address.port, PROXY_LOGIN) as proxy_server,
     ):
-        proxy, where = running_proxy
+        proxy, where = proxy_server
         monkeypatch.setenv("HTTPS_PROXY", f"http://{PROXY_LOGIN}@{where}")
         async with watched(replace(address, host=INTERNAL), tls=trusting(authority)) as (watcher, _session):
             await watcher.until_phase(Phase.LIVE)
@@ -68,7 +68,7 @@ async def test_proxy_from_the_environment_is_used(authority: trustme.CA, monkeyp
 async def test_proxy_error_is_reported_without_the_password(
     authority: trustme.CA, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with proxied(1, PROXY_LOGIN) as (_proxy, where):
+    async with running_proxy(1, PROXY_LOGIN) as (_proxy, where):
         monkeypatch.setenv("HTTPS_PROXY", f"http://ada:wrong-secret@{where}")
         async with watched(Address("https", INTERNAL, 8443), tls=trusting(authority)) as (watcher, _session):
             change = await watcher.until_phase(Phase.BACKOFF)

@@ -21,7 +21,15 @@ from helios_desktop.etcd.live.responses import MemberList, parse
 from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.client import EtcdClient
 from tests.support.etcd import hostile_member as hostile
-from tests.support.etcd.hostile_member import ON_CALLS, ON_MEMBER_LISTS, Asked, Frame, Respond, honest, serving
+from tests.support.etcd.hostile_member import (
+    ON_CALLS,
+    ON_MEMBER_LISTS,
+    Frame,
+    RawRequest,
+    Respond,
+    healthy_response,
+    serving,
+)
 from tests.support.examples import examples
 
 
@@ -42,7 +50,7 @@ async def client_of(respond: Respond) -> AsyncIterator[EtcdClient]:
 
 async def failure_of(respond: Respond, call: Call = Call.STATUS, timeout_s: float = 60) -> Failure:
     """Return why a call fails, after checking that the next one works."""
-    async with client_of(lambda request: honest(request) if request.number else respond(request)) as client:
+    async with client_of(lambda request: healthy_response(request) if request.number else respond(request)) as client:
         with pytest.raises(CallError) as exc_info:
             await client.read(call, timeout_s)
         assert await client.read(call, 60)
@@ -77,8 +85,8 @@ async def test_too_many_members_are_named_as_the_cause(attack: str) -> None:
 async def test_largest_member_list_arrives_in_pieces_of_any_size(size: int) -> None:
     members = [{"ID": n, "name": "x" * (size // 200), "peerURLs": ["http://a:1"] * 2} for n in range(1, 101)]
 
-    def respond(request: Asked) -> Iterable[bytes]:
-        (data,) = hostile.message(request, hostile.encoded(request, members=members))
+    def respond(request: RawRequest) -> Iterable[bytes]:
+        (data,) = hostile.message(request, hostile.encode_response(request, members=members))
         return (data[at : at + size] for at in range(0, len(data), size))
 
     async with client_of(respond) as client:
@@ -86,7 +94,7 @@ async def test_largest_member_list_arrives_in_pieces_of_any_size(size: int) -> N
 
 
 async def test_endless_token_is_rejected() -> None:
-    def respond(request: Asked) -> list[bytes]:
+    def respond(request: RawRequest) -> list[bytes]:
         if request.path == Call.LOGIN.value:
             return hostile.message(request, b"\x12\x88\x27" + b"x" * 5_000)
         return hostile.error(request, "3", "user name is empty")
@@ -97,7 +105,7 @@ async def test_endless_token_is_rejected() -> None:
 
 
 async def test_connection_is_closed_although_closing_is_cancelled() -> None:
-    async with client_of(honest) as client:
+    async with client_of(healthy_response) as client:
         await client.read(Call.STATUS, 60)
         connection = await client._connect()
         closing = asyncio.create_task(client.close())
@@ -128,11 +136,11 @@ async def test_fuzzed_response_is_returned_or_is_a_call_error(
             data = data[: at % len(data)] + inserted_bytes + data[at % len(data) + removed_count :]
         return data
 
-    def respond(request: Asked) -> Iterable[bytes]:
+    def respond(request: RawRequest) -> Iterable[bytes]:
         data = (
-            hostile.message(request, spoiled(hostile.encoded(request)))[0]
+            hostile.message(request, spoiled(hostile.encode_response(request)))[0]
             if is_in_message
-            else spoiled(honest(request)[0])
+            else spoiled(healthy_response(request)[0])
         )
         yield b"".join(before) + data
         yield hostile.PAUSE

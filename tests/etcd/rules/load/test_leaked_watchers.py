@@ -13,7 +13,7 @@ def test_slow_leak_of_watchers_is_found_and_ends_with_its_client() -> None:
     cluster = FakeEtcdCluster(1, calm_s=0)
     for minute in range(47):
         watch(cluster, "a", 30_000 + 60 * minute, 0)
-        cluster.hurry(60)
+        cluster.fast_forward(60)
     assert cluster.findings == [("leaked_watchers", "a", False)]
     watch(cluster, "a", 12_000, 20)
     assert cluster.findings == [("leaked_watchers", "a", True)]

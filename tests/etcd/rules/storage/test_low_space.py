@@ -9,7 +9,7 @@ def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
     cluster = FakeEtcdCluster(1, calm_s=0)
     for minute in range(17):
         cluster.change("a", used=1_400_000_000 + minute * 1_000_000, size=1_590_000_000)
-        cluster.hurry(60)
+        cluster.fast_forward(60)
     assert cluster.state.health.level is Health.HEALTHY
     cluster.change("a", used=1_417_000_000, size=1_610_000_000)
     cluster.run(2)

@@ -5,12 +5,12 @@ import pytest
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_protocol.timestamps import NS
-from tests.support.etcd.captures import played, state_at
+from tests.support.etcd.captures import replay_etcd_capture, state_at
 from tests.support.etcd.fake_cluster import FakeEtcdCluster
 
 
 def incidents_of(name: str) -> list[Incident]:
-    bodies = (event.body for _t, _state, events in played(name) for event in events)
+    bodies = (event.body for _t, _state, events in replay_etcd_capture(name) for event in events)
     return list({body.key: body for body in bodies if isinstance(body, Incident)}.values())
 
 

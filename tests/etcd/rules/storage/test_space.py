@@ -27,7 +27,7 @@ def after(course: Course, minutes: int, step_s: int = 20) -> FakeEtcdCluster:
         cluster.change(
             "a", used=round(megabytes * MB), size=size, measured={"keys": keys, "compact_revision": compact_revision}
         )
-        cluster.hurry(step_s)
+        cluster.fast_forward(step_s)
     return cluster
 
 

@@ -16,7 +16,7 @@ from helios_gateway.simulation.engine.faults import (
 from helios_gateway.simulation.engine.raft_interface import RaftSettings
 from helios_gateway.simulation.engine.simulation import Simulation
 from tests.gateway.simulation.engine.leaders import leader_of
-from tests.support.go_gateway.beliefs import as_go_gateway
+from tests.support.go_gateway.reporting_quirks import as_go_gateway
 
 
 def running_cluster(*, settings: RaftSettings | None = None) -> tuple[Simulation, str, str]:

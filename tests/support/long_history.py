@@ -25,20 +25,22 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_protocol.timestamps import NS
 from tests.support.spec_server import EXAMPLES, message_text
 
-Mood = Literal["calm", "elections", "errors"]
+ClusterActivity = Literal["calm", "elections", "errors"]
 """Cluster activity on top of snapshots and metrics: none, an election every 20 s, or an error every second."""
 NODES: Final = ("node1", "node2", "node3")
 
 
-def messages_at(second: int, mood: Mood, term: int, rng: random.Random) -> Iterator[tuple[str, str, object]]:
+def messages_at(
+    second: int, activity: ClusterActivity, term: int, rng: random.Random
+) -> Iterator[tuple[str, str, object]]:
     """Yield `(node, type, data)` for each message sent during the given second."""
     leader = NODES[term % 3]
     index = 10 * second
-    if mood == "elections" and second % 20 == 0:
+    if activity == "elections" and second % 20 == 0:
         steps = (leader, "Follower", "Candidate"), (NODES[(term - 1) % 3], "Leader", "Follower")
         for node, old, new in (*steps, (leader, "Candidate", "Leader")):
             yield node, "state_change", {"old_state": old, "new_state": new, "term": term}
-    if mood == "errors":
+    if activity == "errors":
         yield leader, "error", EXAMPLES["error"]
     for own_second, node in enumerate(NODES, second):
         if own_second % 5 == 0:
@@ -61,9 +63,9 @@ def messages_at(second: int, mood: Mood, term: int, rng: random.Random) -> Itera
 
 
 async def record_days(
-    path: Path, end_s: int, length_s: int, mood_at: Callable[[int], Mood], addresses: str = "localhost:1"
+    path: Path, end_s: int, length_s: int, activity_at: Callable[[int], ClusterActivity], addresses: str = "localhost:1"
 ) -> None:
-    """Append a run to a journal, with metadata as written by 0.4.0. `mood_at` receives the seconds into the run."""
+    """Append a run to a journal, with metadata as written by 0.4.0. `activity_at` receives the seconds into the run."""
     start_ns = (end_s - length_s) * NS
     rng = random.Random(1)
     term = 3
@@ -73,12 +75,12 @@ async def record_days(
     monitor = Monitor(config, now_ns=lambda: start_ns, rng=rng, appender=appender)
     monitor.apply(*(connection_observation(node, 1, start_ns, ConnectionChange(Phase.LIVE)) for node in NODES))
     for second in range(1, length_s):
-        mood = mood_at(second)
+        activity = activity_at(second)
         at_ns = start_ns + second * NS
-        term += mood == "elections" and second % 20 == 0
+        term += activity == "elections" and second % 20 == 0
         frames = [
             Observation(node, 1, at_ns + number * 1_000_000, Kind.FRAME, message_text(message_type, data))
-            for number, (node, message_type, data) in enumerate(messages_at(second, mood, term, rng))
+            for number, (node, message_type, data) in enumerate(messages_at(second, activity, term, rng))
         ]
         monitor.apply(*frames, tick(at_ns + NS // 2))
         if second % 3_600 == 0:

@@ -60,7 +60,7 @@ class _Captured(msgspec.Struct):
     content_type: str = "application/json"
 
 
-def captured_answers(path: Path) -> dict[str, StubResponse]:
+def captured_responses(path: Path) -> dict[str, StubResponse]:
     """Load the GET responses from a `rest_*.json` capture, keyed by path and query."""
     calls = msgspec.json.decode(path.read_bytes(), type=dict[str, _Captured])
     return {
