@@ -66,7 +66,11 @@ class ClusterStatus:
 
     @property
     def is_conclusive(self) -> bool:
-        """Whether there is enough data to report a result. An outage may initially appear as degraded or unknown."""
+        """Whether there is enough data to report the cluster's health.
+
+        A critical status is conclusive immediately. A degraded or unknown status usually is not, because an outage may
+        look like either at first.
+        """
         if self.health.level is Health.CRITICAL:
             return True
         sees_no_fault = self.health.level is Health.HEALTHY or self.health.is_partial

@@ -101,5 +101,8 @@ def _coloured(text: str, colour: str) -> str:
 
 
 def _escape_number_signs(text: str) -> str:
-    """JSON-escape no-break spaces and minus signs, which the output stream would otherwise replace in server data."""
+    """Replace no-break spaces and Unicode minus signs in JSON text with escape sequences.
+
+    The output stream would otherwise substitute other characters for them, and so alter the server's data.
+    """
     return text.replace("\xa0", "\\u00a0").replace("\u2212", "\\u2212")

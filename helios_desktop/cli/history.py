@@ -17,9 +17,9 @@ from helios_desktop.core.sources.registry import source_of_scheme
 
 
 def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
-    """Return the journal path for a saved cluster name or address list, or None if there is no history.
+    """Return the path of a cluster's journal, and print the journal's end time to stderr.
 
-    Prints the journal's end time to stderr.
+    `name` is a saved cluster's name or a list of addresses. Returns None if the cluster has no recorded history.
 
     Raises:
         CommandError: A journal that belongs, or may belong, to the cluster is unreadable.
@@ -30,8 +30,8 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     listed = journal_lookup.list_journals(journal_folder())
     history = journal_lookup.find_journal(listed, key)
 
-    # An unidentifiable journal may belong to this cluster, unless it is older than the match or the saved cluster
-    # already owns a journal.
+    # Fail if a journal is too damaged to identify, because it may belong to this cluster. It can be ignored if it is
+    # older than the journal found above, or if the saved cluster already owns a journal.
     is_own = history is not None and key.owner and history.key.owner
     if any(key):
         for other in listed:

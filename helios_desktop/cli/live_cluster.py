@@ -195,7 +195,10 @@ class MonitorRunner:
             self._handle_refusals()
 
     def _handle_refusals(self) -> None:
-        """Report each rejection once. Stop if every server has rejected the credentials and they cannot be reloaded."""
+        """Report connection failures that need user action, without repeating earlier reports.
+
+        Stop the command if every server has rejected the credentials and there is no way to reload them.
+        """
         observers = self._monitor.state.active_observers
         for observer in observers:
             if needs_user(observer.connection.cause, has_worked=False):

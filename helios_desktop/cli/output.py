@@ -84,7 +84,10 @@ def print_message(stream: TextIO, message: object) -> None:
 
 
 def print_exit_message(stream: TextIO, result: CommandResult) -> None:
-    """Print a stopped command's error, or a newline after the terminal's ^C echo."""
+    """Print the command's error, if any.
+
+    After Ctrl-C, print a newline to end the line on which the terminal echoed ^C.
+    """
     if result.error is not None:
         print_message(stream, result.error)
     elif result.reason is StopReason.INTERRUPTED and stream.isatty():

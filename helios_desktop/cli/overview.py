@@ -44,7 +44,8 @@ async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO) -> int:
             health = state.health
             blind_spot = [f"  {escaped(health.blind_spot)}", ""] if health.blind_spot else []
             rows = [*_members(health, state), *blind_spot, *incidents.values()]
-            # Ignore the detail text, whose durations change every second, and pauses in client traffic.
+            # Do not reprint just because the durations in the detail text have advanced, or clients have paused
+            # writing.
             causes = [finding.cause for finding in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
             content = health.headline, writes, health.tolerance, causes, rows, tunnel_warning(state.active_observers)

@@ -34,7 +34,8 @@ def caught_signals(on_signal: Callable[[CommandResult], None]) -> Iterator[None]
     timer: asyncio.TimerHandle
 
     def wake_up() -> None:
-        # Python runs a handler only when the loop wakes up, so a signal just before the loop sleeps would be late.
+        # Python runs signal handlers only while the loop is awake. Wake it periodically, so that a signal that arrives
+        # just before it sleeps is still handled promptly.
         nonlocal timer
         timer = loop.call_later(_WAKE_UP_INTERVAL_S, wake_up)
 

@@ -52,7 +52,10 @@ def instant(text: str) -> Instant:
 
 
 def resolve_and_report(given: Instant, first_ns: int, last_ns: int, zone: tzinfo | None) -> int:
-    """Resolve a time with `resolve`, and print the date and time zone assumed for a wall-clock time."""
+    """Convert a parsed time to a timestamp with `resolve`.
+
+    If the user gave no time zone, print the date and zone that were assumed to stderr.
+    """
     at_ns = resolve(given, first_ns, last_ns, zone)
     if isinstance(given, TimeOfDay | DateAndTime):
         name = "local time" if zone is None else zone

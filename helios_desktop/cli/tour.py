@@ -176,7 +176,7 @@ def _is_replicating(state: ClusterState) -> bool:
 
 
 def _is_healthy(state: ClusterState) -> bool:
-    # The simulated history has epoch 0, and says nothing about the live connections.
+    # Ignore statuses with connection epoch 0. They come from the simulated history, not from a live connection.
     statuses = [observer.report.status for observer in state.active_observers]
     is_live = all(status is not None and status.observation.epoch > 0 for status in statuses)
     has_recovered = all(incident.back_ns for incident in state.open_incidents)

@@ -28,7 +28,7 @@ _SETTLED_S: Final = 10
 
 
 class DemoHistory:
-    """Simulates about five minutes of history, so that the demo opens with incidents to show.
+    """About five minutes of simulated history, which gives the demo incidents to show at startup.
 
     In that time, the leader crashes and restarts, and its messages are delayed for a while.
 

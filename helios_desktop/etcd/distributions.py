@@ -115,7 +115,10 @@ _LAST_LINES: Final = 500
 
 
 def log_placeholders(ca_file: str, period: str) -> dict[str, str]:
-    """Return the log command placeholders for the distribution with this CA file, defaulting to etcd under systemd."""
+    """Return the values for the `{log}`, `{whole_log}` and `{unit}` command placeholders, where they apply.
+
+    The distribution is identified by its `ca_file`. If none matches, etcd is assumed to run as the systemd unit `etcd`.
+    """
     found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
     programs: dict[str, str] = {}
     if found.unit:

@@ -13,7 +13,10 @@ from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsFile
 
 _DEBOUNCE_MS: Final = 100
-"""Debounce delay for file changes. Many editors briefly delete a file while saving it."""
+"""Delay before a file change is reported.
+
+Many editors briefly delete a file while saving it, so reading it immediately could find it missing.
+"""
 
 
 class FileWatcher(QObject):
@@ -43,7 +46,10 @@ class FileWatcher(QObject):
         self._debounce.start()
 
     def _watch_paths(self) -> None:
-        """Add any missing watches, including on symlink targets' directories. Qt drops watches on replaced files."""
+        """Watch each file, its directory and its symlink target's directory, unless already watched.
+
+        This must be repeated after every change, because Qt stops watching a file when it is replaced.
+        """
         paths = {str(place) for path in self._paths for place in (path.parent, path.resolve().parent, path)}
         paths -= {*self._watcher.files(), *self._watcher.directories()}
         # WORKAROUND(Python 3.13): `Path.exists` can raise PermissionError. Remove it when Python 3.14 is required.

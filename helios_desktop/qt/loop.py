@@ -102,8 +102,9 @@ async def _run(
 
     def end_with_qt() -> None:
         nonlocal is_stopped_by_qt
-        # On logout or Quit from the Dock, macOS and Windows may kill the process as soon as this function returns.
-        # Windows does not close the windows first, but it cannot lose its display, so there is no ambiguity.
+        # On logout or Quit from the Dock, macOS and Windows may kill the process as soon as this function returns, so
+        # finish shutting down here. Closed windows distinguish this case from a lost display. Windows does not close
+        # them first, but it cannot lose its display.
         if (IS_WINDOWS or windows_closed.is_set()) and asyncio.current_task(loop) is None:
             end(signal.SIGTERM)
             process_events_until(app, task.done)

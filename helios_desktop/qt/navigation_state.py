@@ -82,7 +82,10 @@ class NavigationState:
         return self.enlarged is Pane.TIMELINE
 
     def selects(self, row: Row) -> bool:
-        """Return whether `row` is selected. If no row is, all rows of the opened incident count as selected."""
+        """Return whether `row` is selected.
+
+        If the user has opened an incident without selecting a row, all of the incident's rows count as selected.
+        """
         if self.row is not None:
             return row.key == self.row.key or (row.event is not None and row.event == self.row.event)
         return self._is_of_incident(row)
@@ -99,7 +102,8 @@ class NavigationState:
         if not is_same_cluster(old, new):
             return NavigationState(shown)
         if new is not None and new is not old and new.recording_path is None:
-            # Without a journal, event numbers restart after logging in.
+            # Deselect the row: without a journal, event numbers restart after a login, so it could refer to another
+            # event.
             return replace(self, shown=shown).with_row(None)
         return replace(self, shown=shown)
 
@@ -147,7 +151,10 @@ class NavigationState:
         return replace(self, row=row, origin=origin)
 
     def with_highlight(self, row: Row | None) -> Self:
-        """Select the row matching a graph click. None clears the selection unless the inspector is open."""
+        """Select `row` in response to a click on a graph.
+
+        If `row` is None, the selection is cleared unless the inspector is open.
+        """
         if row is None:
             return self if self.page == "inspector" else self.with_row(None)
         is_other_incident = row.incident is not None and not self._is_of_incident(row)

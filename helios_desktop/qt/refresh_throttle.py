@@ -18,7 +18,7 @@ QUIET_MS: Final = 200
 COALESCE_MS: Final = 80
 """Delay for coalescing a burst of messages that follows `QUIET_MS` of inactivity."""
 AGE_MS: Final = 1040
-"""Refresh interval when no messages arrive, so that displayed ages reveal a silent cluster.
+"""Refresh interval when no messages arrive, so that the displayed age of the data keeps advancing.
 
 Slightly longer than an idle cluster's one-second message interval, to avoid refreshing twice per message.
 """
@@ -29,9 +29,15 @@ MAX_DEFERRED: Final = 40
 STALL_MS: Final = 300
 """Refresh delay above which the GUI is logged as unresponsive."""
 _BACKOFF_FACTOR: Final = 4
-"""Pause after a refresh that exceeds `STALL_MS`, as a multiple of its duration. Painting uses part of the pause."""
+"""Length of the pause after a slow refresh, as a multiple of the time that the refresh took.
+
+A refresh is slow if it exceeds `STALL_MS`. Part of the pause is spent on painting.
+"""
 _MAX_BACKOFF_MS: Final = 10_000
-"""Maximum backoff, in case the process was suspended during a refresh."""
+"""Maximum pause after a slow refresh.
+
+If the process is suspended during a refresh, the refresh appears very slow and would otherwise cause a long pause.
+"""
 _log = logging.getLogger(__name__)
 
 

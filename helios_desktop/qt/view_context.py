@@ -193,7 +193,10 @@ class ViewContext(QObject):
             self.description_changed.emit()
 
     def show_periods(self, periods: Sequence[Row] | None) -> None:
-        """Set `periods`, and emit `time_changed` if the historical health changes. Pass None after a read error."""
+        """Set `periods`, and emit `time_changed` if this changes the health shown for the selected time.
+
+        Pass None if the timeline could not be read.
+        """
         before = self.past
         self.periods = periods
         self._no_periods_reason = UNREADABLE
@@ -235,7 +238,10 @@ class ViewContext(QObject):
 
     @property
     def state(self) -> ClusterState:
-        """The cluster state at the displayed time. While `missing` is set, it lists the members without any data."""
+        """The cluster state at the displayed time.
+
+        If that state is unavailable or still loading, this is a placeholder that lists the members without any data.
+        """
         if (selected := self.navigator.selected) is None:
             if self._present_input is not self.latest:
                 # Merge the latest statistics, or the cards would not reflect every status message until the next tick.
@@ -305,10 +311,10 @@ class ViewContext(QObject):
 
     @property
     def is_stable(self) -> bool:
-        """Whether all connections work, and the cluster has been healthy for a minute or since an unknown time.
+        """Whether the cluster is stable, so that no displayed duration needs updating every second.
 
-        In this state, no displayed duration needs updating every second. Unknown health with a leader counts as
-        healthy.
+        All connections must be working, and the cluster must have been healthy for at least a minute or since an
+        unknown time. Unknown health counts as healthy if there is a leader.
         """
         health = self.latest_health
         now_ns = self.end_ns

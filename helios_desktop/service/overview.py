@@ -130,7 +130,7 @@ class Overview:
     async def _read(self, journal: Path) -> None:
         try:
             rows = await in_thread(partial(read_incident_rows, journal))
-            # The latest events may not be written yet.
+            # The journal may not contain the latest events yet, so do not overwrite newer rows in memory.
             known = {key: row.last_ns for key, row in self._rows.items()}
             self._merge(row for row in rows if row.last_ns > known.get(row.incident.key, -1))
         finally:
@@ -284,7 +284,7 @@ class _SimulationMonitor:
 def simulate(settings: ClusterSettings) -> MonitoredSimulation:
     """Create a simulated cluster from the [cluster] settings, with node1 as leader. Call its `run` to start it."""
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
-    # The port serves node1, and only a leader has latencies to show.
+    # Make node1 the leader, because it is served by default and only a leader has latencies to show.
     simulation = Simulation(
         seed=seed, nodes=settings.nodes, is_stable=not settings.random_faults, favourite="node1", settings=DEMO_SETTINGS
     )

@@ -34,9 +34,10 @@ _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
 _SERVING: Final = "serving"
 _PINGS_PER_DEADLINE: Final = 10
-"""Number of watchdog pings per systemd deadline.
+"""Number of pings sent per systemd watchdog interval.
 
-Pings are skipped while a cluster lags. With the customary two, one late tick would get the whole gateway killed.
+A ping is skipped while any cluster's monitor is stalled. With the customary two pings per interval, one brief stall
+would make systemd kill the whole gateway.
 """
 _SHUTDOWN_S: Final = 5.0
 """Time allowed for the rest of the shutdown after clients have disconnected."""
@@ -214,7 +215,7 @@ class GatewayService:
             yield self._ping_watchdog(self._notifier.watchdog_s / _PINGS_PER_DEADLINE)
 
     async def _report_status(self) -> None:
-        """Show the first problem in `systemctl status`."""
+        """Publish the first readiness problem as the text in `systemctl status`, until cancelled."""
         shown = _SERVING
         while True:
             await asyncio.sleep(_STATUS_PERIOD_S)

@@ -209,7 +209,11 @@ def type_of(body_class: type[Body]) -> str:
 
 @cache
 def keys_of(message_type: str) -> DataKeys:
-    """Return the type's declared keys, or else its body's fields. A field with a default is optional."""
+    """Return the keys that `NodeGateway` accepts in the `data` of a message type.
+
+    If the type declares no keys, they are derived from the fields of its body class, and fields with a default are
+    optional.
+    """
     message = MESSAGE_TYPES[message_type]
     if message.keys is not None:
         return message.keys

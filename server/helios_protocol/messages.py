@@ -29,7 +29,10 @@ from helios_protocol.timestamps import (
 )
 
 MAX_INT64: Final = 2**63 - 1
-"""Maximum term or index. Both are uint64, but a larger value indicates an underflow (0 - 1) in the gateway."""
+"""Maximum accepted term or log index.
+
+Both are uint64 in the protocol, but a value above the int64 range indicates an underflow (0 - 1) in the gateway.
+"""
 BoundedInt = Annotated[int, Meta(ge=-MAX_INT64, le=MAX_INT64)]
 LAST_TIME_S: Final = 253_402_300_799
 """Unix time of the end of year 9999, which RFC 5280 uses for certificates that never expire."""
@@ -512,7 +515,11 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 def labelled_name(name: str, labels: object) -> str:
-    """Return `name{label="text"}`, or just `name` if it already has labels or the result would be too long."""
+    """Return a metric's name with its labels appended, as in `name{label="text"}`.
+
+    The name is returned unchanged if there are no labels, if it already includes labels, or if the result would be
+    longer than `MAX_TEXT`.
+    """
     if "{" in name or not isinstance(labels, dict):
         return name
     pairs = sorted(islice(labels.items(), MAX_LABELS))

@@ -60,9 +60,10 @@ _flags = msgspec.json.Decoder(_Flags).decode
 
 
 def decode_request(frame: str | bytes) -> Request:
-    """Decode a client message. Omitted topics are disabled; unknown topics and invalid input return `Refused`.
+    """Decode a client message, or return `Refused` if it is invalid.
 
-    By contrast, the Go gateway ignores unknown keys (wire.md §2), so a misspelled topic silently disables everything.
+    In a `subscribe` message, omitted topics are disabled and unknown topics are invalid. The Go gateway ignores unknown
+    keys instead (wire.md §2), so a misspelled topic silently disables everything there.
     """
     try:
         request = _request(frame)

@@ -132,7 +132,10 @@ def parse_duration(text: str) -> int | None:
 
 
 def _in_range(duration_ns: int) -> int | None:
-    """Return the duration, or None if it overflows Go's int64. Untrusted input may be too large to even print."""
+    """Return the duration, or None if it overflows Go's int64.
+
+    Without this check, untrusted input could produce an integer that is too large for Python to convert to a string.
+    """
     return duration_ns if -(1 << 63) <= duration_ns < 1 << 63 else None
 
 

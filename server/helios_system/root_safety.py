@@ -202,7 +202,10 @@ def _is_writable_by_others(status: os.stat_result) -> bool:
 
 
 def _walk(path: Path) -> Iterator[tuple[Path, os.stat_result | None]]:
-    """Resolve `path` as the kernel does, yielding each step and its `lstat` (None if missing), target last."""
+    """Resolve `path` one component at a time, following symlinks as the kernel does.
+
+    Yields each visited path with its `lstat` result, which is None if the path is missing. The final target comes last.
+    """
     current = Path("/")
     remaining = list(path.absolute().parts[1:])
     links = 0

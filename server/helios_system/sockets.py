@@ -10,7 +10,10 @@ from helios_system.compat import IS_WINDOWS
 
 _ACCEPT_POLL_S: Final = 0.025
 _CLIENT_IS_GONE: Final = frozenset({errno.ECONNABORTED, errno.ECONNRESET, errno.ENOTCONN})
-"""Errors from `accept` for a disconnected client on macOS, Windows and Wine. Linux returns the dead connection."""
+"""Error numbers with which `accept` fails if the client has already disconnected.
+
+They occur on macOS, Windows and Wine. Linux returns the dead connection instead of failing.
+"""
 
 
 # WORKAROUND(Python 3.11): on Windows, asyncio shuts a socket down before closing it. That fails after a reset, so it

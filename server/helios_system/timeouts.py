@@ -7,9 +7,16 @@ from typing import Final
 
 _STEP_S: Final = 0.25
 _LAG_THRESHOLD_S: Final = 0.1
-"""Lag above which the loop counts as overloaded. A request on a new connection needs about 20 iterations in 3 s."""
+"""Timer lag above which the event loop is considered overloaded.
+
+A request on a new connection takes about 20 loop iterations. If each iteration lagged by much more than this, the lag
+alone would exhaust a 3 s request timeout.
+"""
 _LAG_WEIGHT: Final = 0.1
-"""Fraction of lagged time that counts towards the timeout, so an overloaded process still detects dead connections."""
+"""Fraction of the elapsed time that counts towards a timeout while the event loop is overloaded.
+
+It is above zero so that an overloaded process still detects dead connections eventually.
+"""
 _MAX_LAG_STEP_S: Final = 1.0
 
 

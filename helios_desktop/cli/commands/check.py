@@ -117,7 +117,8 @@ async def _check_gateways(
         has_failed = False
         async with aclosing(check(config, address, now_ns=now_ns, watch_s=options.watch_s)) as results:
             async for result in results:
-                # All steps after a failure are skipped. Scripts still get one object per step.
+                # The steps after a failure are skipped, so the text output omits them. JSON output still has one object
+                # per step.
                 if options.as_json or not has_failed:
                     output.write(_check_line(result, width, output.stream, as_json=options.as_json))
                 if result.outcome is Outcome.FAILED:

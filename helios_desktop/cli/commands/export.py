@@ -109,7 +109,10 @@ def _check_filter(_context: click.Context, _option: click.Parameter, text: str) 
 
 
 def _filter_of(part: ExportedPart, options: ExportOptions) -> EventFilter:
-    """Build the event filter from `--text`, overridden by `--type`, `--since` and `--until`. Raises `CommandError`."""
+    """Build the event filter from the command's options. Raises `CommandError`.
+
+    `--type`, `--since` and `--until` take precedence over the equivalent terms in `--text`.
+    """
     times = resolve_range(part.path, part.bounds, options.zone)
     with opened(part.path) as reader:
         data_ns = reader.span_ns() or (0, 0)
@@ -185,7 +188,8 @@ async def open_source(source: ResolvedSource, options: ExportOptions) -> AsyncIt
         async with open_cluster(source) as cluster:
             yield cluster
         return
-    # Validate --out first: reanalysis can take minutes, and later checks only see the copy's path.
+    # Validate --out now, because reanalysis can take minutes. It also works on a temporary copy, so later checks would
+    # not notice that --out is the original recording.
     if options.reanalyzes and options.path != shared.STANDARD_OUTPUT:
         check_new_file(options.path, overwrites=True)
         if options.path.resolve() == source.recording.resolve():

@@ -140,7 +140,8 @@ async def _fetch_until_signal(
 def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
     """Resolve the time range to fetch. Raises `TimeParseError`.
 
-    A time without a date resolves to its most recent occurrence: before now for `until`, before `until` for `since`.
+    If `until` has no date, it means the last such time before now. If `since` has no date, it means the last such time
+    before `until`.
     """
 
     def find(instant: Instant, before_ns: int) -> int:

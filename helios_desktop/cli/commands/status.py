@@ -21,7 +21,10 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.system.terminal import escaped_line
 
 TIMEOUT_S: Final = 20.0
-"""Time limit without `--wait`. Long enough for a connection attempt to time out and the rules to confirm the fault."""
+"""Time limit when `--wait` is not given.
+
+It is long enough for a connection attempt to time out, and for the health rules to then confirm the fault.
+"""
 
 _EXIT_CODES: Final = {
     Health.HEALTHY: ExitCode.SUCCESS,
@@ -69,7 +72,8 @@ async def print_status(monitor: Monitor, wait_s: float | None, *, as_json: bool,
     checkpoint_ns = 0
 
     def on_checkpoint() -> None:
-        # A recorder first sends its stored state, whose statuses can predate the restart that the caller waits for.
+        # A recorder starts by sending its stored state. Ignore the statuses in it, because they may predate the node
+        # restart that the caller is waiting for.
         nonlocal checkpoint_ns
         checkpoint_ns = monitor.state.now_ns
 

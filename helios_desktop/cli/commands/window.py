@@ -153,7 +153,7 @@ async def _run_tour(source: ResolvedSource, introduction: str) -> int:
     from helios_desktop.cli.tour import run_tour  # noqa: PLC0415 - it loads numpy, which would delay --help
 
     os.environ["QT_QPA_PLATFORM"] = "offscreen"
-    # `make demo` skips Qt if its libraries are missing, so they are the root cause.
+    # Report missing system libraries first: without them, `make demo` does not install Qt either.
     qt_problem = _qt_library_problem() or _qt_package_problem()
     return await run_tour(source.demo, qt_problem=qt_problem, out=sys.stdout, err=sys.stderr)
 
@@ -220,9 +220,9 @@ def _qt_library_problem() -> str:
 
 
 def _gui_startup_problem() -> str:
-    """Return an error message with a suggested fix if the GUI cannot start, or "" if it can.
+    """Check whether the GUI can start, and return an error message with a suggested fix if it cannot.
 
-    Qt itself would abort, or fail without reporting the cause.
+    Returns "" if there is no problem. The check is needed because Qt would abort, or fail without reporting the cause.
     """
     if problem := _qt_package_problem() or _qt_library_problem():
         return problem

@@ -46,7 +46,10 @@ _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
 """Characters that chat services parse as mentions, channels or links: `@all`, `[a](b)`, `https://`, `example.com`."""
 _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
-"""Pattern for links to defang. A server could inject one into a name, or another recorder into any text."""
+"""Pattern for URLs in a notification, which get a zero-width space so that they are not rendered as links.
+
+A malicious server could put a URL in a name, and another recorder could put one in any text.
+"""
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
 """Pattern for a variable assignment or URL given as the program. Either could leak a secret via error messages."""
 _Time = Annotated[EpochNs, Meta(ge=0, le=2**63 - 1)]
@@ -331,7 +334,10 @@ def _check_status(host: str, status: int, retry_after_s: float, route: str) -> N
 
 
 class _CommandProtocol(asyncio.SubprocessProtocol):
-    """Captures the start of a command's output. Uses pipes because temporary files fail when the disk is full."""
+    """Subprocess protocol that captures the start of a command's output.
+
+    The output is read from a pipe, because a temporary file would fail when the disk is full.
+    """
 
     def __init__(self) -> None:
         self.output = b""

@@ -256,7 +256,10 @@ DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
 )
 """Minimum duration of a condition before its alert fires, by kind. Incident thresholds are in `urgency.py`."""
 MAX_CHECK_INTERVAL_NS: Final = 3 * NS
-"""Maximum time credited between two checks. Longer gaps indicate system sleep or delayed timers."""
+"""Maximum time between two checks that counts towards a condition's duration.
+
+A longer gap means that the system slept or timers were delayed, so the condition was not observed in that time.
+"""
 REPEAT_NS: Final = 600 * NS
 """Time window in which a recurring monitoring failure counts as a repeat of the previous alert."""
 _RESOLVE_DELAYS_S: Final = (3, 12, 60)
@@ -273,7 +276,7 @@ class Alerts(Struct, frozen=True, gc=False):
         active: The active alerts, in the order they fired.
         resolved: The last `MAX_RESOLVED` resolved alerts, oldest first.
         pending: Effective first-seen time (ns) of each condition that has not fired an alert yet.
-        cleared: Time (ns) at which the condition cleared, for each alert awaiting resolution.
+        cleared: Time (ns) at which the condition ended, for each alert that is kept active in case it recurs.
         last_number: The number of the latest alert, 0 before the first.
         present: Names of all problems found in the last check, regardless of duration.
     """
@@ -288,7 +291,11 @@ class Alerts(Struct, frozen=True, gc=False):
 
 
 def ending_keys(alerts: Alerts, state: ClusterState) -> set[AlertKey]:
-    """Return the keys of alerts awaiting resolution because their condition cleared or their members recovered."""
+    """Return the keys of alerts whose problem appears to be over, but which have not been resolved yet.
+
+    An alert stays active for a short time in case the problem recurs. The result covers conditions that are no longer
+    detected, and open incidents whose faults have all ended.
+    """
     keys = set(alerts.cleared)
     keys.update(("incident", incident.subject) for incident in state.open_incidents if incident.back_ns)
     return keys

@@ -96,7 +96,10 @@ class _TrackedAlert:
 
 
 class AlertContinuity:
-    """Adjusts condition reports for connection edits. Use one instance for all checks and runs of a cluster."""
+    """Adjuster for condition reports that keeps alerts open when the user edits the cluster's connection.
+
+    Use one instance for all checks and monitoring runs of a cluster.
+    """
 
     def __init__(self) -> None:
         self._tracked: dict[AlertKey, _TrackedAlert] = {}
@@ -109,7 +112,9 @@ class AlertContinuity:
     def apply(
         self, report: ConditionReport, alerts: Alerts, state: ClusterState, addresses: Collection[str]
     ) -> ConditionReport:
-        """Return the report, adjusted to hold alerts with an unconfirmed end. Call once before each `check_alerts`.
+        """Return the report, adjusted so that alerts stay open until their end is confirmed.
+
+        Call this once before each `check_alerts`.
 
         Args:
             report: The result of `find_conditions`.
@@ -155,7 +160,10 @@ class AlertContinuity:
         return _with_restore_advice(condition, unmonitored)
 
     def _check_connection(self, alert: Alert, state: ClusterState) -> _Result | None:
-        """Hold or end a connection alert whose address was removed. Return None to let it resolve normally."""
+        """Decide what happens to a connection alert after the user has removed the affected address.
+
+        Return a `Condition` to keep the alert open, an `EndedCondition` to end it, or None to let it resolve normally.
+        """
         if alert.subject:
             addresses = self._removed_addresses & {alert.subject}
         elif state.health.writes is Writes.WORKING:
@@ -183,9 +191,10 @@ class AlertContinuity:
                 self._address_by_node[node] = observer.name
 
     def _with_aliases(self, report: ConditionReport, alerts: Alerts) -> ConditionReport:
-        """Re-key incidents so that they continue a held alert on the same topic.
+        """Re-key a new monitoring run's incidents, so that they continue the alerts kept open from the previous run.
 
-        Subjects restart in each run, so a held "health+" alert may correspond to the new run's "health" incident.
+        Concurrent incidents on one topic get the subjects "health", "health+" and so on, starting again in each run. An
+        open "health+" alert may therefore correspond to the new run's "health" incident.
         """
         keys = {condition.key for condition in report.conditions} | report.ended.keys()
         if keys.isdisjoint(self._aliases):
@@ -223,7 +232,11 @@ class AlertContinuity:
         return conditions
 
     def _awaits_recovery(self, node: str, tracked: _TrackedAlert, state: ClusterState) -> bool:
-        """Return whether a node is still missing. Unless the alert is held, only silent nodes with an address count."""
+        """Return whether an alert should keep waiting for a node to recover.
+
+        The node must be a member that is not known to be reachable. Unless `tracked.is_held`, it must also have a known
+        address, and no server may be reporting for it.
+        """
         if tracked.is_held:
             return is_missing_member(state, node)
         reports = any(observer.node == node and is_reporting(observer) for observer in state.active_observers)
@@ -258,7 +271,10 @@ def _may_have_other_source(state: ClusterState) -> bool:
 def _confirm_end(
     tracked: _TrackedAlert, alert: Alert, found: _Result | None, state: ClusterState
 ) -> EndedCondition | None:
-    """Record one check of a held alert. Return an `EndedCondition` once recovery is confirmed, otherwise None."""
+    """Check whether an alert that was kept open after its incident can now end, updating `tracked.healthy_checks`.
+
+    Return an `EndedCondition` once recovery is confirmed, otherwise None.
+    """
     if tracked.nodes or not tracked.is_same_cluster(state):
         tracked.healthy_checks.clear()
         return None

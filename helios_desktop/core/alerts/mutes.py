@@ -91,7 +91,10 @@ class Mutes:
         self._deadlines = {mute: self._deadlines[mute] for mute in _without(self._deadlines, cluster)}
 
     def _delete(self, mutes: set[_Mute]) -> None:
-        """Delete exactly these mutes: another instance may have muted the same cluster again."""
+        """Delete the given mutes from memory and from the file.
+
+        They are matched exactly rather than by cluster, because another instance may have muted the same cluster again.
+        """
         if not mutes:
             return
         for mute in mutes:

@@ -22,7 +22,10 @@ MAX_ENTRIES: Final = 1_000
 KEPT_ENTRIES: Final = 20
 """Number of fully delivered entries to retain, so that a gateway with a stale log does not resend them."""
 REPEAT_NS: Final = 3_600 * NS
-"""Reminder interval for alerts about the monitor itself, during which silence does not imply a healthy cluster."""
+"""Interval between reminders for alerts about the monitor itself.
+
+While monitoring is failing, a lack of notifications must not be mistaken for a healthy cluster.
+"""
 
 
 class Stage(NamedTuple):

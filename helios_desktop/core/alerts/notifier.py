@@ -42,7 +42,10 @@ from helios_system.tasks import keep_running
 from helios_system.timeouts import wait_at_most
 
 STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
-"""Number of checks before a standby sends a notification itself. The active gateway may lack a channel or route."""
+"""Number of checks after which a standby gateway sends an undelivered notification itself.
+
+This is a fallback, because the active gateway may not have the channel configured or may be unable to reach it.
+"""
 _SAVE_WAIT_S: Final = 2.0
 """Maximum wait for the log to be saved before sending, so that a hung disk cannot block notifications."""
 _SAVE_RETRY_S: Final = 5.0

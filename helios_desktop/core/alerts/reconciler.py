@@ -32,9 +32,9 @@ from helios_protocol.timestamps import NS
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alert kinds that concern only this process, and which other recorders cannot send or resolve."""
 UNSEEN_END_CHECKS: Final = 15
-"""Number of consecutive clear checks needed to resolve an alert whose end was not just observed.
+"""Number of consecutive problem-free checks needed to resolve an alert whose end was not just observed.
 
-Some rules take this long to detect a problem.
+Some rules take this long to detect a problem, so a shorter wait could resolve an alert that still applies.
 """
 LAG_CHECKS: Final = 20
 """Maximum expected lag, in checks, between two recorders observing the same change."""
@@ -74,7 +74,10 @@ class AlertCheck:
     muted: Collection[AlertKey] = ()
 
     def decides(self, kind: AlertKind) -> bool:
-        """Return whether this recorder is responsible for `kind`: always for `OWN_KINDS`, otherwise as lease holder."""
+        """Return whether this recorder is responsible for sending alerts of this kind.
+
+        Every recorder is responsible for its `OWN_KINDS`. The lease holder is responsible for all other kinds.
+        """
         return self.has_lease or kind in OWN_KINDS
 
     def can_see(self, alert: Alert) -> bool:
@@ -185,7 +188,11 @@ class Reconciler:
                 self._waiting[number] = alert
 
     def _is_new(self, alert: Alert, check: AlertCheck) -> bool:
-        """Return whether the alert needs a new entry, rather than just lagging behind another recorder's resolution."""
+        """Return whether an active alert that has no unresolved log entry needs a new entry.
+
+        Another recorder may have resolved the entry before this one saw the problem end. An alert that was logged
+        before therefore only counts as new if it has changed, or persists for more than `LAG_CHECKS` checks.
+        """
         entered = self._entered.get(alert.key)
         if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):
             return True

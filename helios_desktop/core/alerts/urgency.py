@@ -12,7 +12,10 @@ from helios_desktop.core.model.incident import FindingSpan, Incident
 from helios_protocol.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60
-"""Seconds of slowness needed for an alert, within a window twice as long. Cloud disks routinely stall for seconds."""
+"""Total seconds of slowness needed for an alert, within a window twice as long.
+
+Shorter periods are ignored, because cloud disks routinely stall for a few seconds.
+"""
 _FAILING_FOR_S: Final = 15
 """Threshold used instead of `SLOW_FOR_S` if writes fail with no other known cause. Twice etcd's 7 s request timeout."""
 _MAX_REPEATS: Final = 2
@@ -78,7 +81,11 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
 
 
 def _unannounced_outages(incident: Incident) -> int:
-    """Count the serious outages that were confirmed only after they ended, from uptimes or the commit index."""
+    """Count the incident's serious outages that ended without triggering a critical alert.
+
+    This happens if the evidence for an outage, such as the members' uptimes or the commit index, only arrives
+    afterwards.
+    """
     critical = [span for span in incident.spans if span.severity is Severity.CRITICAL]
     count = 0
     for outage in incident.outages:
@@ -127,7 +134,7 @@ def _spans_by_problem(incident: Incident) -> dict[str, list[FindingSpan]]:
         if span.severity > Severity.NOTICE and span.cause in RULES:
             troubles.setdefault(_problem_name(span), []).append(span)
 
-    # A pattern's notification covers all further losses of the same member.
+    # The notification for a recurring fault, such as a crash loop, covers all further losses of the same member.
     for span in incident.spans:
         if span.is_lasting and is_pattern(span):
             troubles.pop(f"{_LOST} {span.node}", None)

@@ -175,7 +175,7 @@ def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
-    """Extend the event's `after_ns` back to the earliest time that the previous status may have been generated."""
+    """Move the event's `after_ns` back to the earliest time at which the previous status may have been generated."""
     status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
         return event
@@ -346,9 +346,10 @@ def _update_leaderships(evidence: Evidence, leadership: Leadership) -> tuple[Lea
 
 
 def _was_election_observed(evidence: Evidence, leadership: Leadership) -> bool:
-    """Return whether the election was observed.
+    """Return whether the monitor observed the current leader's election, rather than finding it already elected.
 
-    That is the case if the leader (or its followers, if it is not reporting) was in a different state shortly before.
+    That is the case if the leader has just restarted, or recently reported an earlier term or no leader. If the leader
+    is not reporting, the other members' statuses are checked instead.
     """
     leader = evidence.observers.get(leadership.leader or "")
     if leader and leader.report.restart and evidence.now_ns - leader.report.restart.at_ns <= leader.valid_ns:
@@ -383,7 +384,8 @@ def _apply_rules(context: RuleContext) -> list[Finding]:
 def _explains(rule: Rule, context: RuleContext, node: str) -> bool:
     """Return whether a finding from `rule` suppresses lower-priority causes for `node`.
 
-    Planned maintenance only explains lost members. Patterns never explain them, because every loss must be recorded.
+    A planned-maintenance rule does so only if the member is lost. A rule for a recurring pattern does so only if the
+    member is not lost, because each individual loss must still be recorded.
     """
     is_lost = node in context.members and context.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned

@@ -24,7 +24,7 @@ from helios_protocol.timestamps import NS, EpochNs
 _JOINING_NS: Final = 2 * NS
 """Grace period before reports about a newly added member are expected."""
 _FIRST_STATUS_NS: Final = 4 * NS
-"""Time to wait for a member's first status. Long enough for a request to time out."""
+"""Time to wait for a member's first status. Long enough for the status request to time out."""
 _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."
@@ -90,7 +90,8 @@ def summarize_health(context: RuleContext, findings: Sequence[Finding], votes: V
 def is_quorum_at_risk(votes: Votes | None, members: Collection[MemberHealth], writes: Writes) -> bool:
     """Return whether one more failure would stop writes, assuming that all unresponsive members are down.
 
-    The exact failure tolerance is unknown in this case, because it may be just their gateways that are down.
+    This is a worst-case estimate, because a member also appears unresponsive if only its gateway is down. The result is
+    False if no member is unresponsive.
     """
     if votes is None or writes in (Writes.STOPPED, Writes.UNKNOWN):
         return False
@@ -170,10 +171,10 @@ def headline_covers(health: ClusterHealth, incident: Incident) -> bool:
 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | None:
-    """Return the start time of the headline's fault, so that the headline and the incident show the same duration.
+    """Return the start time of the fault that the headline describes.
 
-    Returns:
-        The start time, falling back to `health.since_ns` if no fault matches, or None if `health.is_partial` is set.
+    The time is taken from the open incident, so that the headline and the incident show the same duration. If no
+    incident has a matching fault, return `health.since_ns`. If `health.is_partial` is set, return None.
     """
     if health.is_partial:
         return None  # the member may have held its role since long before monitoring started
@@ -190,7 +191,10 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> EpochNs | N
 
 
 def unresolved_alarm(state: ClusterState) -> Incident | None:
-    """Return the open critical incident if all members have stopped reporting, or None otherwise."""
+    """Return the critical incident that is still open after all members have stopped reporting.
+
+    Return None if there is no such incident, if any member is still reporting, or if the user has disconnected.
+    """
     for incident in state.open_incidents:
         ongoing = (span for span in incident.spans if span.is_lasting)
         if any(span.severity is Severity.CRITICAL or span.cause == "silent_quorum" for span in ongoing):

@@ -37,7 +37,11 @@ Statuses are checked separately by `_is_routine_status`. Restarts and peer conta
 
 
 def is_cacheable(state: ClusterState, evidence: Evidence) -> bool:
-    """Return whether the latest evaluation can be cached, which requires no problems and no pending timers."""
+    """Return whether the latest health evaluation can be cached.
+
+    The cluster must have no current or recent problems, and no condition that could change the result merely because
+    time passes.
+    """
     health = state.health
     has_recent_problems = state.open_incidents or state.recent_findings or state.changes or state.data_losses
     if health.findings or has_recent_problems or state.writes.slow_ns or health.leader is None:
@@ -86,9 +90,10 @@ def _connection_key(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _is_routine_status(state: ClusterState, report: MemberReport) -> bool:
-    """Return whether the latest status is routine.
+    """Return whether the latest status is routine, and so leaves the cached evaluation valid.
 
-    It must match the previous status, except that its indices must advance unless the cluster is idle.
+    In an idle cluster, a routine status repeats the previous one. In a cluster with writes, it differs only in that its
+    commit and applied indices have advanced.
     """
     *earlier, status = report.statuses
     highest = state.writes.highest

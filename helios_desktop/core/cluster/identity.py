@@ -74,7 +74,8 @@ def check_cluster(
 def _by_cluster_id(result: IdentityCheck, observation: Observation) -> IdentityCheck:
     """Check the server's cluster ID against the other servers.
 
-    The first cluster to respond wins, since the monitor automatically connects to all of its members.
+    If the IDs differ, the cluster that responded first is kept, because the monitor automatically connects to all of
+    that cluster's members.
     """
     state, before, parsed, _events = result
     cluster_ids = set()

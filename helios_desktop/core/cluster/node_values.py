@@ -48,8 +48,8 @@ class NodeContext:
     def status_message(self) -> Status:
         """The node's last Helios status message, or an empty `Status` if there is none.
 
-        Read display-only fields from here: the health cache ignores them. Strings are untrusted input, so format them
-        with `safe_name`.
+        Use this for fields that are only displayed, because changes to them do not invalidate the health cache. Strings
+        are untrusted input, so format them with `safe_name`.
         """
         # The reader's memory outlives a discarded report, as when the address now leads to another cluster.
         if self.status is None or self.observer.memory is None:
@@ -164,7 +164,11 @@ def _p99_latency_ms(context: NodeContext) -> float | None:
 
 
 def _uptime_ns(context: NodeContext) -> int | None:
-    """Return the uptime, extrapolated from the last report unless that is overdue."""
+    """Return the last reported uptime plus the time since that report.
+
+    If the next report is overdue, no time is added. Return None if the uptime is unknown or the node may not be
+    running.
+    """
     # A partitioned node still runs and reports, whereas a silent one may be dead.
     is_silent = context.is_stale and (context.node.is_stale or is_state_old(context.state, context.now_ns))
     if is_silent or context.member.is_stopped or is_reported_stopped(context.observer):

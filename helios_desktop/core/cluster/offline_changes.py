@@ -196,16 +196,18 @@ def _resets(state: ClusterState, seen: LastSeen, observation: Observation) -> It
 def has_waited(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether `observer` has been reporting for a full status period.
 
-    This gives the other servers time to report, in case this member is partitioned and far behind.
+    A single member may be partitioned and far behind, so callers wait this long before trusting its report. By then,
+    the other servers have had time to report too.
     """
     steady_since_ns = observer.freshness.steady_ns or state.now_ns
     return state.now_ns - steady_since_ns >= observer.capabilities.status_period_ns
 
 
 def _member_list_source(state: ClusterState) -> ObserverState | None:
-    """Return an observer whose member list can be trusted, or None.
+    """Return an observer whose member list can be trusted.
 
-    A follower's list may be outdated, so it is used only after the leader has had time to report.
+    A follower's list may be outdated, so it is used only after the leader has had time to report. Return None if no
+    observer qualifies yet, or if a server hides the member list.
     """
     if state.members and not _hides_members(state):
         for observer in state.active_observers:

@@ -18,7 +18,7 @@ from helios_protocol.timestamps import EpochNs
 
 Listener = Callable[[Observation, tuple[Event, ...]], None]
 StoredEvents = tuple[Event, ...] | None
-"""Events that another version recorded for an observation, or None to let the reducer derive them."""
+"""Events that another application version recorded for an observation, or None to let the reducer derive them."""
 
 
 def apply_as_recorded(

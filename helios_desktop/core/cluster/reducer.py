@@ -75,7 +75,10 @@ ReducerResult = tuple[ClusterState, tuple[Event, ...]]
 
 
 class _Update(NamedTuple):
-    """Observer update passed between the reducer's stages. `state` still contains `before`."""
+    """Intermediate result passed between the reducer's stages.
+
+    `before` and `after` are the observer before and after the observation. `state` still contains `before`.
+    """
 
     state: ClusterState
     before: ObserverState
@@ -222,8 +225,9 @@ def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
     """Create the message's event and merge it with earlier reports of the same change.
 
     Returns:
-        The message's event (a list of at most one), earlier events completed by a new status, and the name of the field
-        that the message omitted, or "".
+        A tuple `(received, completed, missing)`. `received` contains the message's event, if any. `completed` contains
+        the earlier events whose omitted field a new status has supplied. `missing` is the name of the field that this
+        message omitted, or "" if it is complete.
     """
     state, before, after, _reading, _change, observation = update
     completed = list(complete_pushes(state, after, observation)) if update.has_new_status else []
@@ -444,9 +448,10 @@ def _track_events(state: ClusterState, events: list[Event], observer_name: str, 
 
 
 def _apply_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> ReducerResult:
-    """Evaluate reports received just before a suspend, as of `last_ns`.
+    """Evaluate the reports that arrived between the last tick and a suspension of the monitor.
 
-    When timers fire late, these reports would otherwise expire before any tick evaluated them.
+    By the first tick after the suspension, these reports have expired and would never be evaluated. Health is therefore
+    evaluated as of `last_ns`, the time of the previous observation.
     """
     if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
         return state, ()

@@ -211,7 +211,11 @@ class Traffic(Struct, frozen=True, gc=False):
     rtt_ns: DurationNs | None = None
     """The round trip time of the last ping."""
     clock_offset_ns: OffsetNs | None = None
-    """Smallest clock offset (server minus local) consistent with the last ping, or 0 if within the round-trip time."""
+    """Offset of the server's clock from the local clock, positive if the server is ahead.
+
+    The value is the smallest offset consistent with the last ping, so it is 0 if the round-trip time can explain the
+    difference.
+    """
 
     @property
     def not_understood(self) -> int:
@@ -227,7 +231,7 @@ class Freshness(Struct, frozen=True, gc=False):
     steady_ns: EpochNs | None = None
     """Start of the current streak of on-time statuses, or None before the first status."""
     is_stale: bool = True
-    """Whether no status has arrived on this connection, or within `ObserverState.stale_after_ns`."""
+    """Whether no status has arrived on this connection, or the last is older than `ObserverState.stale_after_ns`."""
     is_silent: bool = False
     """Whether a `status_timeout` event was emitted without a subsequent `status_resumed`."""
 
@@ -300,7 +304,10 @@ class ObserverState(Struct, frozen=True, gc=False):
     metrics_clock: SenderClock = SenderClock()
     """Sender clock for metrics. Separate from `status_clock`, since timestamps may differ by message type."""
     resent_ns: EpochNs = 0
-    """Time at which our gateway last resent its current metrics, whose age is unknown, or 0 if it never did."""
+    """Time at which our gateway last resent its current metrics, or 0 if it never did.
+
+    The age of resent metrics is unknown.
+    """
     commit_sample: CounterSample | None = None
     """Previous commit index sample, used to compute the commit rate."""
     interval_means: Mapping[str, IntervalMean] = MappingProxyType({})
@@ -308,7 +315,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     latency_levels: Mapping[str, LatencyBaseline] = MappingProxyType({})
     """Baseline latency by RPC type. Unused if the server reports per-follower latency."""
     not_understood: Sourced[str] | None = None
-    """Reason why the last unparsable message was rejected, with the truncated message as its source."""
+    """Reason why the last unparsable message was rejected. The attached observation contains the message, truncated."""
     skipped: str = ""
     """Fields most recently skipped because of an invalid type or size."""
     error: Sourced[str] | None = None
@@ -351,7 +358,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     def answers_without_status(self) -> bool:
         """Whether the server is connected, but has sent errors instead of statuses for two periods.
 
-        A single failure may be transient.
+        Two status periods are required because a single failure may be transient.
         """
         period_ns = self.capabilities.status_period_ns
         topic = self.traffic.topics[Topic.STATUS]
@@ -366,7 +373,10 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def last_activity_ns(self) -> EpochNs | None:
-        """Time of the member's last activity. Pongs and errors alone only show that its gateway is alive."""
+        """Time of the last message that showed the member to be alive.
+
+        If a gateway sends only pongs and errors, they are ignored, because they show only that the gateway is alive.
+        """
         if self.answers_without_status:
             return self.freshness.last_status_ns or self.connection.connected_ns
         return self.traffic.last_ns
@@ -692,7 +702,10 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def all_colour_slots(self) -> Mapping[str, int]:
-        """Colour slots for `member_colours`, assigned in name order for checkpoints from before 0.9.0."""
+        """Colour slot of each member, for use with `member_colours`.
+
+        Checkpoints from before 0.9.0 contain no slots, so their members are assigned slots in name order.
+        """
         return self.colour_slots or assign_slots({}, sorted_names({*self.role_spans, *self.nodes}))
 
     @property
@@ -752,7 +765,10 @@ class ClusterState(Struct, frozen=True, gc=False):
         return self.members if self.members or self.last_seen is None else self.last_seen.members
 
     def last_known_node(self, observer: ObserverState) -> str | None:
-        """Return a server's node ID from this run or an earlier one, or None if unknown or in another cluster."""
+        """Return the ID of the node that a server reported on, in this run or an earlier one.
+
+        Return None if the node is unknown, or if the server belongs to another cluster.
+        """
         if observer.other_cluster is not None:
             return None
         if observer.node is None and observer.name in self.role_spans:

@@ -153,7 +153,10 @@ class ClusterConfig:
 
     @property
     def scope(self) -> Scope:
-        """The credential scope. Defaults to exactly `destinations` for credentials without an explicit scope."""
+        """The destinations to which the credentials may be sent.
+
+        If the credentials have no explicit scope, this covers exactly `destinations`.
+        """
         return self.credentials.scope or Scope(self.destinations)
 
     @property
@@ -193,7 +196,11 @@ class ClusterConfig:
         return replace(self, addresses=(*self.addresses, *new_addresses), credentials=self.scoped_credentials())
 
     def with_reloaded(self, credentials: Credentials) -> "ClusterConfig":
-        """Return a copy with reloaded credentials. Runtime approvals remain valid until the secret changes."""
+        """Return a copy that uses credentials that were reread from their file or the keyring.
+
+        Destinations that the user has approved since startup stay approved, unless the credentials have changed and
+        come with their own scope.
+        """
         scope = credentials.scope
         if scope is None:
             scope = self.scope

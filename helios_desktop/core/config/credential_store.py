@@ -1,8 +1,9 @@
 """Storage for the credentials of saved clusters, together with their scopes.
 
-The password and the token are separate keyring entries, as in 0.8.0. A third entry contains the scope and the digests
-of the secrets that it applies to. A keyring has no transactions, but if a crash or another process mixes the entries
-of two writes, the digests do not match and no host is approved.
+A scope lists the hosts to which the credentials may be sent. The password and the token are separate keyring entries,
+as in 0.8.0. A third entry contains the scope and the digests of the secrets that it applies to. A keyring has no
+transactions, but if a crash or another process mixes the entries of two writes, the digests do not match and no host is
+approved.
 
 Secrets stored by 0.8.0 have no scope entry. They keep the hosts that their cluster had when this version first used it.
 These legacy scopes are pinned in a file, which also works while the keyring is locked.
@@ -54,8 +55,9 @@ class CredentialStore:
         """Load a cluster's password and token, with their scope. A cluster whose `id` is "" has no secrets.
 
         Returns:
-            The credentials, which are empty if the cluster has neither a username nor a token. None if it has a
-            username but no stored secret, so that the user must be asked, unless the cluster `is_unsupported`.
+            The credentials, which are empty if the cluster has neither a username nor a token. None means that the user
+            must be asked for the password, because the cluster has a username but no stored secret. None is never
+            returned if `cluster.is_unsupported` is true.
         """
         token = None
         password = None
@@ -170,7 +172,11 @@ class CredentialStore:
     def _write_legacy_scope(
         self, saved_id: str, destinations: frozenset[Destination], *, narrow: bool
     ) -> frozenset[Destination]:
-        """Pin a legacy scope unless there is one, or `narrow` it to `destinations`. Return the scope in effect."""
+        """Update a cluster's entry in the legacy scopes file, and return the resulting scope.
+
+        If `narrow` is true, the entry is intersected with `destinations`, and a missing entry counts as empty.
+        Otherwise `destinations` is stored only if there is no entry yet.
+        """
         with file_lock(self._legacy_path, self._write_error):
             scopes = self._read_legacy_scopes()
             if scopes is None:

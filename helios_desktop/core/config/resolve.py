@@ -284,7 +284,10 @@ def _server_name(source: SourceOptions, saved: SavedCluster) -> str:
 
 
 async def _is_local(address: Address, *, if_unknown: bool) -> bool:
-    """Return whether the host is this machine. The connection checks the IP address again, in case it changes."""
+    """Return whether the address resolves to a loopback IP address, or `if_unknown` if the DNS lookup fails.
+
+    The DNS result may change, so the IP address is checked again when connecting.
+    """
     if not address.may_be_local:
         return False
 
@@ -368,7 +371,10 @@ def _check_tls_options(source: SourceOptions, addresses: Sequence[Address]) -> N
 
 
 def _given_credentials(source: SourceOptions, username: str, environment: Mapping[str, str]) -> Credentials | None:
-    """Return the credentials from files or, if there are none, from the environment."""
+    """Return the credentials from the password and token files, or from the environment if neither file was given.
+
+    Returns None if no secret was supplied.
+    """
     password = _secret_in(source.password_file)
     token = _secret_in(source.token_file, clean_token)
     if password is None and token is None:

@@ -37,7 +37,8 @@ NOTICE_AFTER_S: Final = 2.0
 GIVE_UP_AFTER_S: Final = 40.0
 """Timeout for the keyring's unlock prompt, long enough to type a password.
 
-The prompt may appear on a screen that nobody is looking at, for example during an SSH session.
+A timeout is needed because the prompt may appear on a screen that nobody is looking at, for example during an SSH
+session.
 """
 WAITING: Final = "Waiting for the system's keyring, which may be locked. Answer its prompt on the desktop."
 GAVE_UP: Final = "The system's keyring did not respond, so it is not used. Unlock it, or give the secret another way."

@@ -183,9 +183,9 @@ def initial_value(of: inspect.Type) -> Any:
 
 
 def split_annotated(of: inspect.Type) -> tuple[inspect.Type, str, str, Mapping[str, Any]]:
-    """Return the plain type, the title, the help, and the other arguments of `setting_info` by name.
+    """Split an annotated type into (plain type, title, help text, other `setting_info` arguments by name).
 
-    The last three are empty if the type has no annotation.
+    The last three items are empty if the type has no annotation.
     """
     if not isinstance(of, inspect.Metadata):
         return of, "", "", {}

@@ -35,7 +35,7 @@ _COERCIBLE: Final = re.compile(
 )
 """Pattern for names that a spreadsheet would coerce to a date or number, such as 1-2, 0012, 12e3 or 16 digits."""
 _MAX_CELL_LENGTH: Final = 32_767
-"""Excel's cell length limit. A longer cell splits the row."""
+"""Maximum number of characters in an Excel cell. Excel splits a row that has a longer cell."""
 
 
 class _Record(NamedTuple):
@@ -90,8 +90,9 @@ def spreadsheet_time(at: datetime) -> str:
 
 
 def subjects_of(row: Row, event: Event | None) -> tuple[str, ...]:
-    """Return a row's subjects: its nodes, falling back to the server that sent its event, then to "cluster".
+    """Return the names to show in a row's node column.
 
+    These are the row's nodes. If it has none, the server that sent the event is used, or "cluster" as a last resort.
     `event` is the row's underlying event, or None for rows without one, such as notes.
     """
     server = "" if event is None or event.is_derived else subject_of(event)

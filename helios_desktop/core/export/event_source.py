@@ -55,7 +55,7 @@ class TimelineCache:
                 self.close()
 
     def close(self) -> None:
-        """Close the file, deferring until the current user is done if it is in use."""
+        """Close the file. If a `use` block is active, the file is closed when that block exits."""
         self._is_closed = True
         if self._lock.acquire(blocking=False):
             if self._opened is not None and self._opened[0] is not None:

@@ -29,7 +29,7 @@ _MAX_GAPS: Final = 20
 _MAX_CELL: Final = 1_000
 _MAX_PARAGRAPH: Final = 4_000
 _GROUP_BATCH_SIZE: Final = 50_000
-"""Batch size for grouping rows. A week of periodic messages would not fit in memory."""
+"""Number of rows to group at a time, because a week of periodic messages would not fit in memory."""
 _MARKUP: Final = re.compile(r"[\\`*\[\]<>|~&]|(?<![^\W_])_|_(?![^\W_])")  # _ is literal inside a word
 _TOKEN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
 _LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
@@ -51,7 +51,10 @@ def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | N
 
 
 def _end_states(reader: SourceReader, meta: ExportMetadata) -> Sequence[ClusterState]:
-    """Return each session's final state in the range, ignoring live health if the range ended earlier."""
+    """Return each session's last cluster state within the exported time range.
+
+    If the range ends in the past, a live cluster's current health is not used.
+    """
     live = reader.source.live
     if meta.span_ns is None:
         return ()
@@ -80,7 +83,10 @@ def _scope_lines(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | None
 
 
 def _omissions(reader: SourceReader) -> str:
-    """Describe the default rows excluded by the filter, such as `outages (1) and faults (2)`, or return ""."""
+    """Describe the rows that are shown by default but excluded by the filter.
+
+    The result looks like `outages (1) and faults (2)`. It is empty if no such rows are excluded.
+    """
     query = reader.query
     within = EventFilter(since_ns=query.filter.since_ns, until_ns=query.filter.until_ns)
     counts = reader.timeline.counts(within, DEFAULT_KINDS)

@@ -27,7 +27,10 @@ from helios_protocol.timestamps import NS_PER_MS, EpochNs, format_timestamp, tim
 _NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
 """Gateway quality keys that are not summed when merging sessions."""
 _DOWNTIME_CAUSES: Final = frozenset({"stopped", "frozen", "silent"})
-"""Faults that explain a lost connection. A slow or partitioned node still produces events that an export can miss."""
+"""Fault causes that mean a node was down, so losing the connection to it does not count as missing data.
+
+Slow and partitioned nodes are not included, because they still produce events that an export can miss.
+"""
 
 
 @dataclass(frozen=True)
@@ -388,7 +391,10 @@ def _add_counts(before: Mapping[str, Any], after: Mapping[str, Any]) -> dict[str
 
 
 def _estimates_losses(observer: ObserverState) -> bool:
-    """Return whether losses are estimated, as for servers that send periodic statuses without sequence numbers."""
+    """Return whether the number of lost messages is an estimate for this server.
+
+    This applies to servers that send periodic statuses without sequence numbers.
+    """
     return observer.capabilities.has_topics and not observer.capabilities.pushes_changes
 
 

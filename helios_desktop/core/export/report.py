@@ -221,9 +221,10 @@ def _incidents_to_describe(summary: RangeSummary, about: tuple[str, int] | None)
 
 
 def _end_state(incident: ReportedIncident) -> ClusterState:
-    """Return the final state of the incident's session, clearing open incidents unless this one is ongoing.
+    """Return the cluster state at the end of the incident's last recording session.
 
-    Incidents left open by an earlier session were no longer being monitored.
+    Unless the incident is still ongoing, the state's open incidents are cleared. An incident that was open when an
+    earlier session stopped was no longer monitored, so it must not be described as ongoing.
     """
     return incident.session.end if incident.row.is_open else replace(incident.session.end, open_incidents=())
 

@@ -40,10 +40,13 @@ GRAPH_HEIGHT: Final = 100
 """Size of the SVG path coordinate system, which is stretched to fill the graph."""
 MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
-"""Maximum time between connected samples. Longer intervals break the line even if the series has no break."""
+"""Maximum time between two samples that are joined by a line. A longer interval is drawn as a gap."""
 _NAME_GAP: Final = 16
 _MAX_SENDERS: Final = 100
-"""Maximum number of sender changes to colour individually. Beyond this, the colours are indistinguishable."""
+"""Maximum number of times that a line changes colour to show which node measured it.
+
+With more changes, the colours would be indistinguishable, so a single colour is used.
+"""
 _MAX_LINES: Final = 9
 _BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
 _MAX_TICKS: Final = 8
@@ -202,7 +205,10 @@ class Curve:
         np.maximum.at(self._high, columns, values)
 
     def hold(self, state: SeriesLike, until_s: float) -> None:
-        """Forward-fill columns with a gauge's or total's value up to `until_s`. Later calls may overwrite them."""
+        """Forward-fill each column before `until_s` with the value that the series `state` had at that time.
+
+        This is for gauges and totals, whose values remain valid between samples. Later calls may overwrite the columns.
+        """
         starts_s = np.linspace(self._span[0] / NS, self._span[1] / NS, COLUMNS, endpoint=False)
         is_covered = (starts_s >= state.times_s[0]) & (starts_s < until_s)
         self._held[is_covered] = values_at(state, starts_s[is_covered])
@@ -448,7 +454,10 @@ def _drawn_lines(
     *,
     is_stepped: bool,
 ) -> list[DrawnLine]:
-    """Build the labelled SVG paths. Lines with a sender are split into segments coloured by sender."""
+    """Build the labelled SVG paths for a graph's lines.
+
+    A line that was measured by different nodes over time is split into segments, each in the colour of its node.
+    """
     y_of = partial(y_on, axis)
     pieces: list[DrawnLine] = []
     for line, curve in lines:

@@ -30,7 +30,10 @@ from helios_protocol.timestamps import NS
 _DESCRIBED: Final = ("term", "commit_rate")
 """Graphs without a meaningful worst value. The "Leader" and "Writes" findings cover them instead."""
 _MAX_WAIT_NS: Final = 7 * NS
-"""Cap on the startup allowance for first reports, since a log line's validity period would be far too long."""
+"""Maximum time to allow for the first reports after a session starts, before data counts as missing.
+
+The allowance is normally the time for which a report stays valid, but for log lines that would be far too long.
+"""
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
 
@@ -174,7 +177,10 @@ def _observed_ns(summary: RangeSummary) -> int:
 
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
-    """Return the observed time not covered by `known_ns`, or 0 if it is within the startup allowance."""
+    """Return how much of the observed time is not accounted for by `known_ns`.
+
+    Returns 0 if the remainder is short enough to be the wait for each session's first reports, unless `known_ns` is 0.
+    """
     valid_ns = max((observer.valid_ns for observer in summary.end.observers.values()), default=0)
     wait_ns = min(_MAX_WAIT_NS, valid_ns) * len(summary.sessions)
     unknown_ns = _observed_ns(summary) - known_ns
@@ -324,7 +330,10 @@ def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: S
 
 
 def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
-    """Return the (checked, unchecked) labels of rules that have no graph and require special data."""
+    """Return two lists of rule labels: the rules that had enough data to be checked, and those that did not.
+
+    Only rules that have no graph and define their own data requirement (`Rule.can_see`) are included.
+    """
     all_rules = rules_for(sessions[-1].end.source)
     rules = [rule for rule in all_rules if rule.can_see is not is_participating and not rule.graphs]
     checked_labels: set[str] = set()

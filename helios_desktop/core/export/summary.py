@@ -46,7 +46,7 @@ _DATA_TITLES: Final = {
     "split_brain": "Writes may have been lost",
     "data_differs": "Data differed between members",
 }
-"""Titles for data integrity faults, most severe first. These outrank any outage."""
+"""Summary titles for data integrity faults, most severe first. They take precedence over a title about an outage."""
 
 
 class ExportSummary(NamedTuple):
@@ -275,14 +275,17 @@ class _SummaryBuilder:
     def _period(self, incident: Incident) -> str:
         """Format an incident's observed time range.
 
-        The start alone would misdate a later fault that is listed first.
+        The start time alone would be misleading, because the fault that is mentioned first may have started later.
         """
         since = self._time(incident.since_ns)
         until = self._time(max(row.until_ns for row in self._rows_of(incident)))
         return since if since == until else f"{since} to {until}"
 
     def _lost_quorum(self, incident: Incident) -> str:
-        """Describe how the faults caused a loss of quorum, or return "" if that does not explain the worst outage."""
+        """Return a sentence that explains how the incident's faults caused a loss of quorum.
+
+        Returns "" if the incident's worst outage is not known to be due to a loss of quorum.
+        """
         nodes_by_outage = {row.outage: row.nodes for row in self._rows_of(incident) if row.outage}
         outage = max(nodes_by_outage, key=attrgetter("weight"), default=None)
         if outage is None or outage.certainty is Certainty.LOCAL:
@@ -371,7 +374,10 @@ class _SummaryBuilder:
 
 
 def _data_risk(fault: Fault) -> int:
-    """Rank a fault's risk to data integrity, or return 0 for none. Data loss on a single member is recoverable."""
+    """Rank a fault by its risk to data integrity. Higher is worse, and 0 means no risk.
+
+    Data loss on a single member ranks as 0, because it is recoverable.
+    """
     is_about_data = fault.cause in _DATA_TITLES and not (fault.cause == "data_lost" and fault.node)
     return len(_DATA_TITLES) - list(_DATA_TITLES).index(fault.cause) if is_about_data else 0
 

@@ -51,7 +51,10 @@ COMMIT_RATE: Final = "commit_rate"
 LAG: Final = "lag"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
-"""Key of the rule-defined graph that replaces the latency graph for sources that measure disks rather than RPCs."""
+"""Key of the WAL fsync graph, which a health rule defines.
+
+It replaces the latency graph for sources that measure disk latency instead of RPC latency.
+"""
 _APPEND_ENTRIES: Final = "append_entries"
 _P50_AND_P99: Final = "p50 and p99"
 _STATISTICS: Final = {
@@ -91,7 +94,11 @@ class GraphLine(NamedTuple):
     sender: str = ""
 
     def is_named(self, name: str | None) -> bool:
-        """Return whether `name` matches this line, with or without the prefix added when there are several senders."""
+        """Return whether `name` refers to this line.
+
+        If several nodes measured a graph's data, line names are prefixed with the node, as in `node1 avg`. Both the
+        prefixed and the plain name match.
+        """
         if not self.sender:
             return name == self.name
         statistic = self.name.removeprefix(f"{self.sender} ")

@@ -258,7 +258,7 @@ class GraphRow:
         if not self.lines or math.isinf(self.definition.valid_s):
             return
 
-        # An isolated line would also have gaps while its member leads.
+        # Use all lines, because a single member's line also has gaps while that member is the leader.
         lines = [trace.points for trace in self.all_lines]
         gaps = times_without_data(lines, scale.since_ns / NS, end_s, scale.width_px, self.definition.valid_s)
         explained_spans = list(bands)
@@ -326,7 +326,10 @@ class GraphRow:
                 yield trace
 
     def _named_by_sender(self, traces: Sequence[Trace]) -> list[Trace]:
-        """Prefix each trace's name with its sender. Only the latest sender keeps its legend-only rows."""
+        """Prefix each trace's name with the node that measured it, and sort the traces for the legend.
+
+        Traces that appear only in the legend are dropped, except those of the node that measured most recently.
+        """
         latest_sender = sender_at(self.senders, self.data.end_s)
         if any(trace.line.is_drawn for trace in traces):
             traces = [trace for trace in traces if trace.line.is_drawn or trace.line.sender == latest_sender]
@@ -607,7 +610,11 @@ class GraphRow:
         return LegendRow(trace.line, usual=self._usual(trace), peak=peak)
 
     def _usual(self, trace: Trace) -> float | None:
-        """Return a line's baseline. Use all loaded data if a range is focused, since that range is likely atypical."""
+        """Return a line's baseline (its typical value), or None if there is too little data.
+
+        The baseline normally comes from the visible range. If an incident or selection is in focus, that range is
+        probably atypical, so all loaded data is used instead.
+        """
         data = self.data
         if trace.levels is None:
             usual = None if data.focus_s else baseline_value(trace.visible, data.unusual)
@@ -657,7 +664,10 @@ def visible_off_spans(periods: Sequence[GraphPeriod], topic: Topic, scale: TimeS
 
 
 def samples_of(periods: Sequence[GraphPeriod], key: SeriesKey) -> SeriesLike:
-    """Concatenate a series across `periods` (oldest first), ending each value's validity with its period."""
+    """Concatenate the series `key` across `periods`, which must be ordered oldest first.
+
+    A period's last value is not carried forward beyond the end of that period.
+    """
     parts = []
     for number, period in enumerate(periods):
         if (series := period.series.get(key)) is not None:
@@ -672,7 +682,11 @@ def rates_of(periods: Sequence[GraphPeriod], key: SeriesKey, counter: SeriesLike
 
 
 def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> bool:
-    """Return whether a line's last sample, however recent, no longer applies at the end of the range."""
+    """Return whether a line has no current value at the end of the visible range, even if its last sample is recent.
+
+    This applies to event-driven series, to status graphs while no server is reporting, and to a follower's line once
+    that follower has become the leader.
+    """
     if math.isinf(graph.valid_s):
         return True  # event-driven series have no current value
     if graph.topic is Topic.STATUS and data.no_data_ns is not None and data.no_data_ns / NS <= data.end_s:
@@ -682,7 +696,10 @@ def is_outdated(graph: GraphDefinition, line: GraphLine, data: VisibleData) -> b
 
 
 def _holds_at(trace: Trace, at_s: float) -> npt.NDArray[np.bool_]:
-    """Return a mask selecting the visible sample in effect at `at_s`. All False except for gauges and totals."""
+    """Return a boolean mask over the visible samples that selects the sample in effect at `at_s`.
+
+    Only gauges and totals keep their value between samples, so the mask is all False for other series.
+    """
     sample = value_at(trace.visible, at_s) if trace.line.key.is_state else None
     return np.equal(trace.visible.times_s, math.nan if sample is None else sample[0])
 

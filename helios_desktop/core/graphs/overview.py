@@ -127,7 +127,10 @@ def graph_overview(
 
 
 def _lag_on_card(name: str, state: ClusterState) -> Point | None:
-    """Return the lag shown on a node's card, which updates immediately while the series waits for the next tick."""
+    """Return the (time, lag) that a node's card shows, or None if the lag is unknown.
+
+    The card updates immediately, but the lag series only updates on the next tick, so the two could otherwise disagree.
+    """
     node = state.nodes.get(name)
     if node is None or node.lag is None or node.lag_ns is None:
         return None
@@ -135,7 +138,7 @@ def _lag_on_card(name: str, state: ClusterState) -> Point | None:
 
 
 def _is_of_former_leader(mean: _LineValue, state: ClusterState, at_s: float) -> bool:
-    """Return whether a mean may include data from a leadership that ended before `at_s`."""
+    """Return whether a node has stopped being the leader, but its mean may still include values from that time."""
     spans = [span for span in state.role_spans.get(mean.name, ()) if span.since_ns / NS <= at_s]
     ends_s = [following.since_ns / NS for span, following in pairwise(spans) if span.role is Role.LEADER]
     if not ends_s or spans[-1].role is Role.LEADER:
@@ -144,7 +147,10 @@ def _is_of_former_leader(mean: _LineValue, state: ClusterState, at_s: float) -> 
 
 
 def _without_history(definition: GraphDefinition, data: VisibleData, at_ns: int | None) -> list[_LineValue]:
-    """Read a custom metric's values from the state, which includes metrics beyond the history's series limit."""
+    """Read a custom metric's current values from the cluster state instead of its time series.
+
+    The number of stored series is limited, so some metrics are only available in the state.
+    """
     state = data.state if at_ns is None else data.card_state
     if state is None or definition.metric is None:
         return []

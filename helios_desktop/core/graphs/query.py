@@ -31,7 +31,10 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 MAX_BYTES: Final = 256 * 1024 * 1024
-"""Full-resolution budget per query, about two weeks for three etcd members. Older samples are reduced to extremes."""
+"""Maximum size of the samples that one query loads at full resolution.
+
+This is about two weeks of data for three etcd members. For older data, only the minima and maxima are kept.
+"""
 SAME_TIME_NS: Final = 1_000
 """Tolerance for matching a sample's floating-point time to its message's timestamp."""
 _CHECKPOINT_BATCH_SIZE: Final = 20

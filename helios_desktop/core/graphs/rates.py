@@ -9,7 +9,10 @@ from helios_desktop.core.graphs.samples import SAME_TIME_S, Array, Samples, foll
 
 _WINDOW_S: Final = 5.0
 _MIN_WINDOW_S: Final = 4.5
-"""Minimum window, since shorter ones amplify timestamp errors. Allows for two messages nominally 5 s apart."""
+"""Shortest window over which a rate is computed, because shorter windows amplify timestamp errors.
+
+It is slightly below 5 s, so that two messages sent about 5 s apart are enough.
+"""
 
 
 class Rates(NamedTuple):
@@ -70,7 +73,10 @@ def counter_rates(counter: SeriesLike, delays: SeriesLike) -> Rates:
 
 
 def _with_sent_times(counter: SeriesLike, delays: SeriesLike) -> tuple[Samples, Array]:
-    """Return the samples with a reliable send time, and those non-decreasing times on the sender's clock."""
+    """Return a counter's samples, and the time at which each was sent according to the server's clock.
+
+    Samples whose send time is out of order are dropped, so the returned times never decrease.
+    """
     sent_s = counter.times_s
     if len(delays.times_s):
         last_changes = np.searchsorted(delays.times_s, sent_s + SAME_TIME_S, side="right") - 1

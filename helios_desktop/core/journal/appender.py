@@ -39,7 +39,10 @@ _log = logging.getLogger(__name__)
 CHECKPOINT_EVERY: Final = 500
 """Number of observations between checkpoints. Bounds the replay needed to seek to any point in time."""
 CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
-"""Data volume that triggers an early checkpoint, since retention cannot delete anything after the last checkpoint."""
+"""Number of queued bytes that triggers an early checkpoint.
+
+Retention cannot delete anything after the last checkpoint, so large messages need more frequent checkpoints.
+"""
 _OVERLOADED_INTERVAL_S: Final = 1.0
 CLOSE_TIMEOUT_S: Final = 10.0
 
@@ -166,7 +169,10 @@ class JournalAppender:
         self._queue.put_edit(RemoveNote(note_id))
 
     def set_overloaded(self, *, is_overloaded: bool) -> None:
-        """Throttle commits to one per second while overloaded. Up to a second is lost if the process is killed."""
+        """Set whether the application is overloaded, which throttles commits to one per second.
+
+        While commits are throttled, up to a second of data is lost if the process is killed.
+        """
         self._writer_thread.interval_s = _OVERLOADED_INTERVAL_S if is_overloaded else BATCH_INTERVAL_S
 
     async def flush(self) -> None:

@@ -20,7 +20,10 @@ from helios_protocol.timestamps import EpochNs
 
 MAX_LINES: Final = 500
 MAX_CHARACTERS: Final = 256 * 1024
-"""Total text length at which a chunk is full. The last chunk is rewritten with every batch."""
+"""Total text length at which a chunk is full.
+
+This bounds the cost of a write, because the journal's last chunk is rewritten with every batch.
+"""
 MIN_LINE_BYTES: Final = 16
 """Minimum stored size per line. Prevents a small file from expanding into millions of observations to replay."""
 _MAX_BYTES_BEFORE_LAST_LINE: Final = 8 * MAX_CHARACTERS
@@ -33,7 +36,7 @@ _MAX_TEXT: Final = 17 * 1024 * 1024
 _MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
 """Maximum size of a line, counting each escaped control character as one byte.
 
-Each invalid byte in the original message takes up three bytes here.
+The factor allows for invalid bytes in the original message, which become three-byte replacement characters.
 """
 _FOUR_BYTES: Final = re.compile("[\U00010000-\U0010ffff]")
 

@@ -59,7 +59,10 @@ class TimeSlice:
 
     @property
     def clock_change_ns(self) -> int | None:
-        """The clock change that started the run (positive is forward), or None unless the slice starts such a run."""
+        """The system clock adjustment that caused the run to start, in nanoseconds (positive is forward).
+
+        None if the run started for another reason, or if the slice does not include the start of the run.
+        """
         return self.run.clock_change_ns if self.first_seq == self.run.first_seq else None
 
 
@@ -204,7 +207,7 @@ def insert_part(
     gap_since_ns: EpochNs,
     join: Callable[[bytes], tuple[Sequence[CheckpointRow], bytes]] | None,
 ) -> bool:
-    """Backfill the end of a gap left by a `NewRun` and shorten the gap, in one transaction.
+    """Insert downloaded history at the end of a `NOT_FETCHED` gap and shorten the gap, in one transaction.
 
     Args:
         reader: The source.

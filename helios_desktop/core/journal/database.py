@@ -30,7 +30,8 @@ _WAL_BYTES: Final = 16 * 1024 * 1024
 _WAL_PAGES: Final = _WAL_BYTES // 4096
 """WAL auto-checkpoint threshold, in 4 KiB pages.
 
-A page that is rewritten several times within a second is copied to the main file only once.
+The threshold is high so that a page that is rewritten several times within a second is copied to the main file only
+once.
 """
 _WRITER_CACHE_KIB: Final = 128
 """Page cache size for the writer.
@@ -231,7 +232,10 @@ def check_pages(connection: sqlite3.Connection, is_ending: Callable[[], bool]) -
 
 
 def _check_small_tables(connection: sqlite3.Connection) -> None:
-    """Raise `DamagedError` if a small table has a value of the wrong type, which SQLite allows."""
+    """Raise `DamagedError` if any of the `_SMALL_TABLES` contains a value of the wrong type.
+
+    The check is needed because SQLite does not enforce column types.
+    """
     for table in _SMALL_TABLES:
         columns = connection.execute(f"PRAGMA table_info({table})").fetchall()
         conditions = []
@@ -250,7 +254,8 @@ def _check_small_tables(connection: sqlite3.Connection) -> None:
 def _check_large_tables(connection: sqlite3.Connection, path: Path) -> None:
     """Raise `DamagedError` if the chunks are out of order or the stored sizes are impossible.
 
-    In a malicious file, many rows may reference the same pages. This check reads only BLOB lengths, not contents.
+    In a malicious file, many rows may reference the same pages, so that their sizes add up to more than the file size.
+    This check reads only BLOB lengths, not contents.
     """
     chunks = select_integers(connection, _CHUNK_SIZES, 7)
     used_seq = -1
@@ -307,7 +312,7 @@ def check_types(kind: type[T], row: object) -> T:
     """Convert a query's result to `kind`, such as `list[tuple[int, str]]`.
 
     Raises:
-        DamagedError: A value has the wrong type, which SQLite allows.
+        DamagedError: A value has the wrong type. SQLite itself does not enforce column types.
     """
     try:
         return msgspec.convert(row, kind)

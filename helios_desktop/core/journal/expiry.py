@@ -56,7 +56,8 @@ def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
         now_ns: The current system time, which may be wrong.
 
     Returns:
-        `now_ns`, then a lower bound per span of the last recorded hour: its end plus the time recorded after it.
+        `now_ns`, followed by one estimate for each span in the last recorded hour. Each estimate is the span's end time
+        plus the total duration of the later spans.
     """
     estimates = [now_ns]
     recorded_ns = 0

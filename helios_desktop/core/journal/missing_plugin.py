@@ -32,10 +32,10 @@ class _State(msgspec.Struct):
 
 
 def missing_source(reader: JournalReader) -> str | None:
-    """Return the name of a recorded source that has no installed reader, such as `LOG_SOURCE`, or None.
+    """Return the name of a source, such as "etcd", that the recording uses but this installation cannot read.
 
-    Checks the first observations as well as the last checkpoint, because a short recording names its source only in
-    those observations.
+    Returns None if no source is missing. The first observations are checked as well as the last checkpoint, because a
+    short recording names its source only in those observations.
     """
     missing = _RELEASED - SOURCES.keys()
     if reader.meta().get("sources"):

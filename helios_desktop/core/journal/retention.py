@@ -39,7 +39,10 @@ SPARE_PAGES: Final = 1_000
 """Number of free pages to keep for reuse by new rows, so that the file does not keep shrinking and growing."""
 DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
 LOG_INTERVAL_NS: Final = 3_600 * NS
-"""Minimum interval between log messages for each deletion reason. A full journal is trimmed every few minutes."""
+"""Minimum interval between log messages for each deletion reason.
+
+A full journal is trimmed every few minutes, so logging every deletion would flood the log.
+"""
 NOTE_MARGIN_NS: Final = 60 * NS
 """Time before and after a note that is protected from deletion."""
 _BOUNDARIES: Final = (
@@ -103,7 +106,7 @@ class Segment:
 
 @dataclass(frozen=True)
 class RetentionLimits:
-    """The maximum age and size of a journal, and the minimum free disk space, below which nothing is written."""
+    """The maximum age and size of a journal, and the minimum free disk space required for writing."""
 
     age_s: float = 7 * DAY_S
     size_bytes: int = 2 * GIB

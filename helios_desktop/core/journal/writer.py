@@ -284,7 +284,10 @@ class Writer:
                     )
 
     def _replace(self, number: int, seq: int | None, event: Event) -> None:
-        """Replace an event with its completed version. `seq` is None if its observation is the same as before."""
+        """Replace a stored event with an updated version, after a later observation has added details.
+
+        `seq` is the sequence number of the event's new observation, or None to keep the stored sequence number.
+        """
         found = self._connection.execute("SELECT seq FROM event WHERE id = ?", (number,)).fetchone()
         if found is not None:  # otherwise it was deleted, or never recorded
             self._connection.execute("DELETE FROM event WHERE id = ?", (number,))

@@ -50,7 +50,8 @@ RETENTION_INTERVAL_S: Final = 10.0
 _RETENTION_CPU_S: Final = 0.01
 """CPU time budget for retention per interval.
 
-Retention scans every checkpoint, so a long journal is checked less often, but at least every `_MAX_INTERVALS`.
+Retention scans every checkpoint, so a long journal is checked less often, but at least once every `_MAX_INTERVALS`
+intervals.
 """
 _MAX_INTERVALS: Final = 6
 _MAX_ATTEMPTS: Final = 2

@@ -61,7 +61,10 @@ def upgrade_state(stored: bytes, fold_version: int | None) -> bytes:
 
 
 def _add_fields(**defaults: object) -> Callable[[JsonObject], None]:
-    """Return an upgrade that adds missing top-level fields. Unlike nested fields, they have no default when decoded."""
+    """Return a migration function that adds missing top-level fields to the state, with the given values.
+
+    Unlike nested fields, top-level fields get no default when the state is decoded.
+    """
 
     def upgrade(state: JsonObject) -> None:
         for name, default in defaults.items():
@@ -111,7 +114,10 @@ def _convert_all_certainties(state: JsonObject) -> None:
 
 
 def _add_was_busy_before(state: JsonObject) -> None:
-    """Set `was_busy_before` on an ongoing outage. It used to be implied by a start at the exact time of a write."""
+    """Add the `was_busy_before` flag to an ongoing outage.
+
+    Older versions had no such flag. It was implied if the outage started at the exact time of a write.
+    """
     if not state["outages"]:
         return
 

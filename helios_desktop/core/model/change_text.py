@@ -69,7 +69,7 @@ def _describe_cluster_event(body: object, subject: str) -> tuple[str, str] | Non
             what = f"{body.peer_id or subject} was {body.event_type} {_PEER_CHANGES[body.event_type]}"
             return what, f"(address {body.peer_address})" if body.peer_address else ""
         case NodeRestarted():
-            # The row is timestamped with the report that revealed the restart.
+            # The row shows when the restart was detected, so say how much earlier it happened.
             earlier = f"{age_text(body.new_uptime_ns)} earlier, " if body.new_uptime_ns >= 2 * NS else ""
             return f"{subject} restarted", f"{earlier}after an uptime of at least {age_text(body.old_uptime_ns)}"
         case _:

@@ -10,7 +10,10 @@ from typing import Final
 MAX_RATIO: Final = 50
 """Maximum compression ratio. Messages from a healthy cluster compress about 20:1; zlib can exceed 1000:1."""
 MAX_BYTES: Final = 128 * 1024 * 1024
-"""Maximum decompressed size of a value. A frame is at most 16 MiB, and JSON escaping can turn one byte into six."""
+"""Maximum decompressed size of a value.
+
+This leaves space for the largest frame (16 MiB), even if JSON escaping turns each of its bytes into six.
+"""
 
 
 def compress(data: bytes, level: int = zlib.Z_DEFAULT_COMPRESSION) -> bytes:

@@ -203,7 +203,10 @@ def length_text(since_ns: EpochNs, until_ns: EpochNs) -> str:
 
 
 def duration_text(duration_ns: float) -> str:
-    """Format a measured duration like `40 ms`, `0.9 s` or `12.4 s`. Use `age_text` format for a minute or more."""
+    """Format a measured duration like `40 ms`, `0.9 s` or `12.4 s`.
+
+    Durations of a minute or more are formatted by `age_text`.
+    """
     if duration_ns <= 0 or duration_ns >= 60 * NS:
         return age_text(duration_ns)
     if duration_ns < 95 * NS_PER_MS:
@@ -472,7 +475,11 @@ class TimeFormatter:
 
 
 def _offset(at: datetime, zone: Zone = None) -> str:
-    """Format the offset as `UTC` or `UTC+02:00`. Local time styles show even a zero offset, to differ from UTC."""
+    """Format a time's UTC offset as `UTC` or `UTC+02:00`.
+
+    The `LOCAL` and `RELATIVE` styles show a zero offset as `UTC+00:00`, so that they can be told apart from the UTC
+    style.
+    """
     offset = at.strftime("%z")
     is_utc = offset == "+0000" and zone not in (TimeStyle.LOCAL, TimeStyle.RELATIVE)
     return "UTC" if is_utc else f"UTC{offset[:3]}:{offset[3:5]}"

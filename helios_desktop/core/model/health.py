@@ -137,7 +137,10 @@ class MemberHealth(Struct, frozen=True, gc=False):
     silence: Silence | None = None
     other_role: str = ""
     absent_ns: EpochNs = 0
-    """Time of the latest report from another member if this member's state is inferred from its absence, else 0."""
+    """Time of the latest report from any other member.
+
+    Only set if this member's state is inferred from its absence. Otherwise it is 0.
+    """
 
     @property
     def took_part_ns(self) -> EpochNs | None:

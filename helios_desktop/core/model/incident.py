@@ -21,7 +21,11 @@ STABLE_NS: Final = 30 * NS
 """Problem-free time after which an incident closes. A gateway may take this long to report a restart."""
 _SERIOUS_NS: Final = 8 * NS  # in our tests, elections on the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
-"""Maximum spans per incident, since every event copies them. Beyond this, a problem continues in a new incident."""
+"""Maximum number of spans per incident.
+
+The number is limited because each of an incident's events contains all of its spans. Beyond the limit, the problem
+continues in a new incident.
+"""
 WITHDRAWAL: Final = "An alarm that writes were probably stopped is withdrawn: nothing supports it."
 LOST_CLUE: Final = "lost"
 ELECTED_CLUE: Final = "elected"
@@ -104,7 +108,10 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def has_minimum(self) -> bool:
-        """Whether the minimum duration is at least 0.1 s, which rules out near-simultaneous status reports."""
+        """Whether the outage is known to have lasted at least 0.1 s.
+
+        A shorter minimum duration may just be the interval between near-simultaneous status reports.
+        """
         return self.shortest_ns >= NS // 10
 
     @property
@@ -200,7 +207,10 @@ class Outage(Struct, frozen=True, gc=False):
         }
 
     def after(self, earlier: Sequence["Outage"]) -> Self:
-        """Clip the start so that it does not overlap the last `earlier` outage, preserving the maximum duration."""
+        """Return this outage with its start clipped so that it does not overlap the last outage in `earlier`.
+
+        The clipped time is stored in `earlier_ns`, so that `longest_ns` does not change.
+        """
         ended_ns = (earlier[-1].ended_ns or 0) if earlier else 0
         earliest_ns, latest_ns = self.began_ns
         if earliest_ns >= ended_ns:
@@ -271,7 +281,10 @@ class Votes(Struct, frozen=True, gc=False):
 
 
 def count_interruptions(outages: Sequence[Outage]) -> int:
-    """Count the interruptions for `Outage.among`. Possible pauses only count if there is no definite outage."""
+    """Count the outages to report as interruptions, as in "longest of 3 interruptions".
+
+    An outage that may only have been a brief pause is not counted, unless all outages are of that kind.
+    """
     certain_count = sum(outage.has_minimum or outage.is_lasting for outage in outages)
     return certain_count or len(outages)
 
@@ -488,7 +501,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     saw_outage: bool = False
     """Whether writes stopped during the incident, even if the outage is attributed to another incident."""
 
-    # Derived from the spans, but stored so that later versions show the incident as it was recorded.
+    # The following fields are derived from the spans. They are stored so that later versions show the incident as it
+    # was recorded.
     faults: Annotated[tuple[Fault, ...], Meta(min_length=1)]
     """The faults, ordered by start time."""
     title: Title = Title()
@@ -548,7 +562,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def upheld_spans(self) -> tuple[FindingSpan, ...]:
-        """The spans, excluding those raised for `withdrawn_outages`."""
+        """The spans, excluding the quorum loss findings whose presumed outage was later withdrawn."""
         if not self.withdrawn_outages:
             return self.spans
         periods = [(outage.began_ns.earliest, outage.ended_ns or 0) for outage in self.withdrawn_outages]
@@ -623,8 +637,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         Times are in nanoseconds since the epoch.
 
         Args:
-            found_ns: The time the incident's rules last fired. Used, minus `FindingSpan.lingers_ns`, if `over_ns` is
-                None.
+            found_ns: The time the incident's rules last fired. Only used while a problem is ongoing.
+                `FindingSpan.lingers_ns` is subtracted, because a rule may keep firing after the problem ends.
         """
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
         return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
@@ -671,7 +685,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def writes_text(self) -> str:
         """A user-facing message describing the incident's impact on writes.
 
-        Examples are `Writes were slow.` and `Writes with_update.` The text does not describe the periods in `outages`,
+        Examples are `Writes were slow.` and `Writes continued.` The text does not describe the periods in `outages`,
         and is "" if nothing else is known.
         """
         if self.saw_outage and not self.outages:

@@ -138,7 +138,11 @@ class Capabilities(Struct, frozen=True, gc=False):
     tool: ToolAccess | None = None
 
     def role_text(self, role: Role) -> str:
-        """Return a role's display name in lower case. Without `reports_candidates`, a candidate is "leaderless"."""
+        """Return a role's display name in lower case.
+
+        A candidate is called "leaderless" if `reports_candidates` is false, because it may just be voting for another
+        member.
+        """
         return "leaderless" if role is Role.CANDIDATE and not self.reports_candidates else role.value
 
 

@@ -189,7 +189,10 @@ class Diagnosis(StrEnum):
 
     @classmethod
     def _missing_(cls, value: object) -> "Diagnosis | None":
-        """Ignore the SSH diagnoses that 0.8.0 and earlier recorded. The cause and detail still describe the failure."""
+        """Map the obsolete SSH diagnoses in recordings from 0.8.0 and earlier to `NONE`.
+
+        The recorded cause and detail still describe the failure.
+        """
         return cls.NONE if str(value).startswith(("ssh_", "sudo_", "node_")) else None
 
 

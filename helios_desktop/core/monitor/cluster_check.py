@@ -141,7 +141,7 @@ class ClusterCheck:
 
 
 def responding_members(state: ClusterState) -> dict[str, str]:
-    """Return the software version by member name, "" if unknown.
+    """Return each responding member's software version, keyed by member name. An unknown version is "".
 
     Only members that have sent a status themselves, and are not known to have stopped, are included.
     """

@@ -137,10 +137,11 @@ async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict
 def _revision_differences(
     first: Mapping[str, DataPosition], second: Mapping[str, DataPosition], third: Mapping[str, DataPosition]
 ) -> dict[str, str]:
-    """Return a message for each member that has applied all of a peer's commits but still has a lower revision.
+    """Detect members whose revision shows that their data differs, and return a message for each, keyed by name.
 
-    A member that is merely lagging would not have applied them. Each step uses a separate reading, because a status
-    response is not atomic.
+    A member that has applied everything that a peer has committed is not merely lagging, so it should have reached that
+    peer's revision. Because a status response is not atomic, the values come from three successive readings: the peer's
+    position from `first`, the member's applied index from `second`, and the member's revision from `third`.
     """
     differences = {}
     for node, other in permutations(third, 2):

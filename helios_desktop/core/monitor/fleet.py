@@ -229,7 +229,10 @@ class Fleet:
         return task
 
     def _previous_tasks(self, key: ClusterKey | None) -> set[asyncio.Task[None]]:
-        """Return this cluster's earlier monitoring tasks that are still using its journal."""
+        """Return a cluster's cancelled monitoring tasks that have not finished, and so may still be using its journal.
+
+        If `key` is None, return the demo's unfinished tasks.
+        """
         if key is None:
             return {task for task, other in self._tasks.items() if other is None}
         cluster_tasks = (task for task, other in self._tasks.items() if other is not None and other.key.matches(key))

@@ -46,7 +46,10 @@ class ClusterKey(NamedTuple):
     places: frozenset[str]
 
     def matches(self, other: "ClusterKey") -> bool:
-        """Return whether both are the same saved cluster, or share a server while at most one of them is saved."""
+        """Return whether two keys identify the same cluster.
+
+        If both clusters are saved, their saved IDs must be equal. Otherwise they must have a server in common.
+        """
         return self.owner == other.owner if self.owner and other.owner else not self.places.isdisjoint(other.places)
 
 
@@ -156,7 +159,10 @@ def choose_journal(key: ClusterKey, default: Path) -> JournalInfo:
 
 
 def read_last_seen(path: Path) -> LastSeen | None:
-    """Return the last known state of a journal's non-simulated cluster, or None if it is missing or unreadable."""
+    """Return the last known cluster state recorded in a journal.
+
+    Returns None if the journal is missing or unreadable, or has no state from a real (not simulated) cluster.
+    """
     with suppress(RecordingError), opened(path) as reader:
         return next(filter(None, map(last_seen_in, run_ends(reader, reversed(reader.runs())))), None)
     return None

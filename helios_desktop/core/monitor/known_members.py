@@ -29,7 +29,10 @@ from helios_system.root_safety import check_trusted
 
 _MAX_BYTES: Final = 1024 * 1024
 _SOCKET_STARTS: Final = ("/", "@")
-"""Prefixes of absolute and abstract socket paths. A relative socket path can be mistaken for host:port."""
+"""Prefixes of absolute and abstract Unix socket paths.
+
+Relative socket paths are not detected, because they can look like host:port.
+"""
 _Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
 """Members keyed by observer name. Names have no scheme, so the file cannot disable TLS or select another source."""
 

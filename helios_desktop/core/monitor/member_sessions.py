@@ -48,7 +48,7 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_system.tasks import error_name, keep_running, run_until_first_completed
 
 READ_CREDENTIALS_NS: Final = 5 * NS
-"""Interval for checking for new credentials while a session is rejected."""
+"""Interval for reloading the credentials while a server is rejecting a session's connection."""
 
 _log = logging.getLogger(__name__)
 
@@ -181,16 +181,21 @@ class MemberSessions:
                 self.by_name[name].skip_backoff()
 
     def on_connection(self, observation: Observation) -> Observation:
-        """Schedule a retry if a connection change is a rejection, and return the observation to apply in its place.
+        """Pass a connection change to the retry scheduler, and return the observation that the monitor should apply.
 
-        Call it for each observation of a connection change. A rejection that will be retried becomes a backoff.
+        Call this for every `Kind.CONNECTION` observation. A session stops reconnecting when it enters `Phase.REJECTED`,
+        for example after a failed login. If a retry is scheduled for such a session, the returned observation reports
+        `Phase.BACKOFF` instead.
         """
         name = observation.observer
         change = self._retries.on_change(name, connection_change(observation), self._steady_ns())
         return connection_observation(name, observation.epoch, observation.received_ns, change)
 
     def retry_rejected(self) -> None:
-        """Reconnect rejected sessions if a retry is due or there are new credentials. Call it about once per second."""
+        """Reconnect sessions that stopped in `Phase.REJECTED`, if a retry is due or the credentials have changed.
+
+        Call this about once per second.
+        """
         now_ns = self._steady_ns()
         if self._group is None:
             return
@@ -431,7 +436,10 @@ class MemberSessions:
         return None if observer is None else observer.node
 
     def _has_moved(self, name: str, address: Address | None) -> bool:
-        """Return whether a member is no longer at its discovered address and `address` is an untried alternative."""
+        """Return whether the discovered member behind the session `name` appears to have moved to `address`.
+
+        This is the case if the old address is down or now serves another member, and `address` has not been tried yet.
+        """
         observer = self._owner.state.observers.get(name)
         if observer is None or name not in self._discovered:
             return False
@@ -477,7 +485,10 @@ class MemberSessions:
     # Polling
 
     def poll(self, now_ns: int) -> None:
-        """Set each gateway session's polling to `messages_to_poll`. Call it with `Monitor.now_ns` at each tick."""
+        """Tell each gateway session which message types to poll for, as determined by `messages_to_poll`.
+
+        Call this on each tick, with the time from `Monitor.now_ns`.
+        """
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
             # Check `has_topics` first: a failing protocol `isinstance` check is slow, and this runs on every tick.

@@ -70,7 +70,7 @@ _SEED_BATCH: Final = 24
 """Number of seed history observations per batch. Applying a batch takes about as long as one GUI frame."""
 _PROBE_S: Final = 0.1
 _STALL_NS: Final = NS
-"""Actual duration of a `_PROBE_S` sleep at which the event loop is considered stalled."""
+"""Stall threshold: the event loop is considered stalled if a sleep of `_PROBE_S` actually takes this long."""
 HISTORY_NS: Final = 86_400 * NS
 """Length of history to backfill from a gateway."""
 RECENT_NS: Final = 900 * NS
@@ -79,7 +79,10 @@ _JOURNALED_BYTES: Final = 4 * 1024 * 1024
 """Memory budget of the event log if older events can be read from the journal."""
 _RECENT_BYTES: Final = 2 * 1024 * 1024
 _RECENT_EVENTS: Final = 2_000
-"""Event log capacity with `keeps_recent_only`. Allows a later message to still complete an earlier event."""
+"""Event log capacity if `ClusterConfig.keeps_recent_only` is set.
+
+Some events must stay in memory, because a later message can add details to an earlier event.
+"""
 
 
 HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]
@@ -449,7 +452,11 @@ class Monitor:
             self._failure_task = self._group.create_task(_raise(error))
 
     def _apply_batch(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
-        """Apply observations to the projection, skipping any that raise if their session can be restarted."""
+        """Apply observations to the projection, and return them with their events.
+
+        If applying an observation raises an exception, the observation is skipped and its session is restarted. If
+        there is no session to restart, the exception propagates.
+        """
         batch: list[RecordedObservation] = []
         for observation in observations:
             try:

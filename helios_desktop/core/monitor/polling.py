@@ -19,7 +19,7 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: Epoch
 
     A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
 
-    The Go gateway pushes only two kinds of changes (wire.md §3). Its status messages identify it.
+    The Go gateway pushes only two kinds of changes (wire.md §3). That gateway is recognised by its status messages.
 
     Args:
         state: The cluster's current state.

@@ -14,7 +14,8 @@ from helios_protocol.timestamps import MINUTE_NS, NS
 MAX_DISCOVERED_SESSIONS: Final = 16
 """Maximum number of sessions for discovered members.
 
-Each session has its own limits, and a single server could pose as many members.
+Each session has its own rate limit, so without this cap a server could multiply its allowance by posing as many
+members.
 """
 NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_DISCOVERED_SESSIONS
 PROBES_PER_MINUTE: Final = 200

@@ -13,9 +13,10 @@ from helios_protocol.timestamps import EpochNs
 
 _LONG_INCIDENT_SPANS: Final = 5
 _LONG_INCIDENT_COST: Final = 4
-"""Replay cost of an observation during a long incident, such as a night of repeated elections.
+"""Weight of each observation towards the next checkpoint during a long incident.
 
-Long incidents are much slower to replay, so more frequent checkpoints keep seeking fast.
+Long incidents, such as a night of repeated elections, are much slower to replay. A higher weight makes checkpoints more
+frequent, which keeps seeking fast.
 """
 
 

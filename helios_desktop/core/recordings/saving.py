@@ -259,7 +259,7 @@ def _is_adjacent(last: TimeSlice, part: CopyPart) -> bool:
 
 
 def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
-    """Return the timestamp and samples of a part's last checkpoint, or (0, b"") if it has none."""
+    """Return the timestamp and samples of a part's last checkpoint, or `(0, b"")` if the part has no checkpoint."""
     time_slice = part.time_slice
     last = reader.checkpoint(time_slice.last_seq)
     is_own = last is not None and last.run == time_slice.run.id and last.seq >= time_slice.first_seq - 1
@@ -268,9 +268,10 @@ def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
 
 
 def _join(reader: JournalReader, part: CopyPart, later: bytes) -> tuple[Sequence[CheckpointRow], bytes]:
-    """Split `later`, the initial samples of the following run, between the part's checkpoints and that run.
+    """Divide graph samples between a backfilled part and the run that follows it.
 
-    Each sample belongs to the first checkpoint after it.
+    `later` contains the encoded samples of that run's first checkpoint. Each sample belongs to the first checkpoint
+    after it. Returns the part's initial checkpoints and the samples that stay with the run.
     """
     states = part.states
     rest = split_samples(later, *_last_samples(reader, part))[1]
@@ -281,7 +282,10 @@ def _join(reader: JournalReader, part: CopyPart, later: bytes) -> tuple[Sequence
 
 
 def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known: bytes) -> Sequence[CheckpointRow]:
-    """Return the checkpoints, removing from the first any samples that an earlier checkpoint already contains."""
+    """Return the checkpoints with duplicate samples removed from the first checkpoint.
+
+    `until_ns` and `known` are the time and encoded samples of the preceding checkpoint in the target file.
+    """
     try:
         first = replace(states[0], samples=split_samples(states[0].samples, until_ns, known)[1])
     except SamplesError:

@@ -40,7 +40,10 @@ from helios_protocol.timestamps import EpochNs
 _RECENT: Final = 10
 """Number of recent leaderships and outages needed to determine roles, the leader and write availability."""
 SAMPLED_CHECKPOINTS: Final = 200
-"""Number of checkpoints to restore graphs from. Covers about five hours for three nodes, which fills a series."""
+"""Number of checkpoints from which graph samples are restored.
+
+For a three-node cluster, they cover about five hours, which is enough to fill each in-memory series.
+"""
 
 
 class EmptyRecordingError(Exception):

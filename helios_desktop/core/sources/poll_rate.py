@@ -8,12 +8,15 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_protocol.timestamps import NS
 
 STABLE_LEVELS: Final = math.log2(MAX_SLOWDOWN)
-"""Highest throttle level at which only stable clusters are slowed."""
+"""Highest `Throttle.level` that only slows stable clusters, meaning those without an open incident."""
 MAX_LEVEL: Final = 2 * STABLE_LEVELS
 _START_INTERVAL_S: Final = 0.05
 """Interval between monitor starts, roughly the time needed for one cluster's TLS handshakes."""
 _SETTLING_NS: Final = 4 * NS
-"""Settling time per unit of previous slowdown. Covers the already scheduled scrape and two at the faster rate."""
+"""Delay between speeding up polling and lowering `reported_slowdown`. It is multiplied by the previous slowdown.
+
+This leaves time for the poll that is already scheduled, and for two more at the faster rate.
+"""
 
 
 class Throttle:
@@ -31,7 +34,8 @@ class Throttle:
     async def wait_for_start(self) -> None:
         """Wait for the caller's turn to connect, so that monitors start 50 ms apart.
 
-        Overload does not prolong the wait, because the last clusters would remain unmonitored.
+        The interval does not grow under overload, because that would leave the clusters at the end of the queue
+        unmonitored.
         """
         now_s = asyncio.get_running_loop().time()
         self._last_start_s = max(now_s, self._last_start_s + _START_INTERVAL_S)
@@ -47,8 +51,8 @@ class PollRate:
 
     Attributes:
         slowdown: Polling period multiplier. Always a power of two, so that polls stay aligned.
-        reported_slowdown: Slowdown reported by sessions. It increases with `slowdown`, but only decreases once the latest
-            reports reflect the faster rate.
+        reported_slowdown: Slowdown reported by sessions. It increases with `slowdown`, but only decreases once the
+            latest reports reflect the faster rate.
     """
 
     def __init__(self, min_slowdown: int = 1, rank: float = 0.0) -> None:

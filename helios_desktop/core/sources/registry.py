@@ -16,7 +16,10 @@ SOURCES: Final[dict[str, Source]] = {HELIOS.name: HELIOS}
 """Sources by `Address.source`."""
 
 read_frame: Final = decode
-"""Frame decoder. Frames do not identify their source, so only one source can push messages."""
+"""Decoder for all pushed messages.
+
+Frames do not record which source they came from, so Helios is the only source that can push messages.
+"""
 
 
 def add_source(source: Source) -> None:

@@ -249,7 +249,9 @@ class GatewaySource(Source):
 
 @dataclass(frozen=True, kw_only=True)
 class MemberSource(Source):
-    """A source that connects directly to cluster members. Its sessions support `on_members` and `earlier`.
+    """A source that connects directly to cluster members.
+
+    Its sessions support `SessionOptions.on_members` and `SessionOptions.earlier`.
 
     Attributes:
         open_session: Creates a session that can also hash the member's data.

@@ -18,7 +18,10 @@ WAL_SUFFIX: Final = "-wal"
 LOCK_SUFFIX: Final = ".lock"
 """Lock file suffix. The lock protects a path rather than its contents, so it is not moved with the file."""
 DATABASE_SUFFIXES: Final = (WAL_SUFFIX, "-shm", "-journal", "")
-"""Suffixes of a database's files. The main file comes last, so that a new database never finds a stale WAL."""
+"""Suffixes of an SQLite database's files, in the order in which they are moved or deleted.
+
+The main file ("") comes last, so that a new database at the same path never finds a stale write-ahead log.
+"""
 
 
 def size_of(path: Path) -> int:

@@ -58,7 +58,8 @@ quarter fewer messages.
 GC_THRESHOLD: Final = 20_000
 """Number of container allocations that triggers garbage collection.
 
-Each message allocates a few containers, but rarely creates a reference cycle.
+This is far above Python's default. Each message allocates a few containers but rarely creates a reference cycle, so
+frequent collections would free almost nothing.
 """
 
 
@@ -96,13 +97,20 @@ _OPTIONAL_SIGNALS: Final = tuple(
 
 
 def exit_signals() -> tuple[signal.Signals, ...]:
-    """Return the signals that should trigger shutdown, excluding ignored optional ones (SIGHUP under `nohup`)."""
+    """Return the signals that should trigger a shutdown.
+
+    SIGINT and SIGTERM are always included. SIGHUP and SIGQUIT are included if the platform has them and they are not
+    being ignored. For example, `nohup` ignores SIGHUP.
+    """
     optional = (number for number in _OPTIONAL_SIGNALS if signal.getsignal(number) is not signal.SIG_IGN)
     return (signal.SIGINT, signal.SIGTERM, *optional)
 
 
 EXIT_DEADLINE_S: Final = 5.0
-"""Time limit for a graceful shutdown, since threads cannot be killed and writing to a full pipe blocks."""
+"""Time limit for a graceful shutdown, after which the process is forced to exit.
+
+Shutdown could otherwise hang, because threads cannot be killed and writing to a full pipe blocks.
+"""
 
 
 def exit_now(code: int) -> None:

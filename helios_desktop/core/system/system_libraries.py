@@ -60,7 +60,10 @@ def qt_platform() -> str:
 
 
 def display_problem() -> str:
-    """Return an error message if the X server or Wayland compositor is unreachable, or "". X11 requires libxcb."""
+    """Return an error message if the X server or Wayland compositor is unreachable.
+
+    Returns "" if there is no problem. Checking an X server loads libxcb, so that library must be installed.
+    """
     platform = qt_platform() if sys.platform == "linux" else ""
     if platform.startswith("wayland"):
         return _wayland_problem()

@@ -26,7 +26,11 @@ _CONTROL: Final = re.compile(
 
 
 class _StandardError(io.FileIO):
-    """Raw stderr stream that ignores write errors, since the terminal may close while files are being finalized."""
+    """Raw stderr stream that ignores write errors.
+
+    The terminal may close while the process is finalizing its files, and a failed write to stderr must not interrupt
+    that work.
+    """
 
     def write(self, data: Any) -> int:
         """Write the data and return the byte count. A failed write is reported as complete."""

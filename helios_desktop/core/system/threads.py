@@ -18,7 +18,10 @@ PROGRESS_INTERVAL_S: Final = 0.05
 SLICE_S: Final = 0.01
 """Time slice after which a job pauses to let the event loop finish its current iteration."""
 MAX_YIELD_S: Final = 0.5
-"""Maximum time that a job yields to the event loop, which may be waiting for a resource that the job holds."""
+"""Maximum time that a job pauses for the event loop.
+
+The limit prevents a deadlock if the loop is itself waiting for a resource that the job holds.
+"""
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
 """Callback that returns whether the current job was cancelled.
@@ -58,7 +61,8 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
 def _yielding_check(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
     """Wrap `should_stop` so that it also yields to the event loop once every `SLICE_S`.
 
-    Painting acquires the GIL hundreds of times, and would have to wait for a CPU-bound thread each time.
+    This keeps the GUI responsive. Painting acquires the GIL hundreds of times, and would otherwise have to wait for the
+    CPU-bound worker thread each time.
     """
     thread = threading.get_ident()
     due_s = time.perf_counter() + SLICE_S

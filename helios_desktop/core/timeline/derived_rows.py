@@ -1,7 +1,7 @@
 """Build timeline rows that span several events, such as faults, outages and gaps in the data.
 
-This also covers the start row, and events that a derived row may make redundant. Derived rows are few enough to keep in
-memory.
+This module also builds the "Monitoring started" row, and the rows for events that another row may already summarize.
+All these "derived" rows are few enough to keep in memory.
 """
 
 from bisect import bisect_right
@@ -73,7 +73,11 @@ class PeriodIndex:
             self._periods[name] = starts_ns, list(accumulate(ends_ns, max))
 
     def cover(self, name: str, period: RangeNs, late_ns: int = _SAME_TIME_NS) -> bool:
-        """Return whether a range called `name` contains `period`, allowing for reporting delays."""
+        """Return whether any range stored under `name` contains `period`.
+
+        To allow for reporting delays, `period` may start up to `_SAME_TIME_NS` before the range, and end up to
+        `late_ns` after it.
+        """
         starts_ns, ends_ns = self._periods.get(name, ((), ()))
         begun_count = bisect_right(starts_ns, period[0] + _SAME_TIME_NS)
         return begun_count > 0 and period[1] <= ends_ns[begun_count - 1] + late_ns
@@ -318,7 +322,11 @@ class DerivedRowBuilder:
         return is_redundant
 
     def _start(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
-        """Yield the start row, which also names the leader if one was reported right after the start."""
+        """Yield the "Monitoring started" or "Recording started" row.
+
+        If the existing leader was reported right after the start, this row names it, and the leader's own row is
+        yielded as a minor event.
+        """
         if (at_ns := self.first_ns) is None:
             return
 
@@ -472,7 +480,8 @@ def _latency_spike_rows(
     for name, peak in peaks.items():
         rise = latest[name]
         until_ns = rise.until_ns or cut_ns.get(rise, peak.at_ns)
-        # Skip spikes explained by a fault in either node or the whole cluster. The median takes a while to recover.
+        # Skip spikes explained by a fault in either node or the whole cluster. A spike may outlast the fault, because
+        # the median latency takes a while to recover.
         suspects = (rise.node_id, rise.peer, "") if rise.peer else ()
         if any(faults.cover(node, (rise.since_ns, until_ns), STABLE_NS) for node in suspects):
             continue

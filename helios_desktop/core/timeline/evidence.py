@@ -21,7 +21,10 @@ from helios_protocol.sorting import sorted_names
 MAX_EVIDENCE: Final = 4
 
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
-"""Sort ranks of generic clues, which follow clues for the main cause (0) and for other causes (1)."""
+"""Sort rank of each generic kind of clue.
+
+Ranks start at 2, because clues for the incident's main cause have rank 0, and clues for other causes have rank 1.
+"""
 
 
 class EvidenceLine(NamedTuple):
@@ -41,7 +44,11 @@ class EvidenceLine(NamedTuple):
 
 
 class _Candidate(NamedTuple):
-    """A candidate evidence line. `addition` lists other affected members and is exempt from deduplication."""
+    """An evidence line that may be shown, with its time.
+
+    `addition` is a sentence that names other affected members. It is stored separately, so that it is still shown if
+    `line.more` is dropped as a duplicate.
+    """
 
     at_ns: int
     line: EvidenceLine
@@ -85,7 +92,10 @@ def _seen_ns(clue: Clue) -> int:
 
 
 def _relevant_clues(incident: Incident) -> list[Clue]:
-    """Return the clues to show, most relevant first. Other effects are left to the impact section."""
+    """Return the clues to show as evidence, most relevant first.
+
+    Clues about effects that do not support the diagnosis are omitted, because the impact section covers them.
+    """
     causes = {fault.cause for fault in incident.faults}
     symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
     kinds = {(clue.kind, clue.node) for clue in incident.clues}

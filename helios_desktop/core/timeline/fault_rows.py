@@ -154,7 +154,8 @@ def _has_end(fault: Fault) -> bool:
 def _can_explain(fault: Fault) -> bool:
     """Return whether a fault could be the cause of an outage.
 
-    Notices about one-off events, such as a membership change, stay open for a while but are harmless.
+    Notices about one-off events, such as a membership change, are excluded. They stay open for a while and so may
+    overlap an outage, but they are harmless.
     """
     return fault.cause in RULES and (fault.severity >= Severity.WARNING or _has_end(fault))
 
@@ -239,7 +240,10 @@ def _has_failed_elections(outage: Outage, incident: Incident) -> bool:
 
 
 def missing_voters(outage: Outage, incident: Incident, nodes: Sequence[str]) -> Sequence[str]:
-    """Return the lost members among `nodes` if losing them broke the quorum, or else an empty sequence."""
+    """Return the members among `nodes` whose loss left the cluster without a quorum.
+
+    The result is empty if the outage was harmless, the vote counts are unknown, or a quorum remained.
+    """
     votes = incident.votes
     if not outage.is_harmful or votes is None:
         return ()

@@ -26,7 +26,10 @@ REPEAT_NS: Final = 300 * NS
 ELECTION_PAUSE_NS: Final = 30 * NS
 """Maximum interval between role changes in the same election: several times a typical election timeout."""
 _MAX_UNBUNDLED: Final = 100_000
-"""Row limit for expanding bundles, enough for a day of one error per second. Zooming in reveals the rest."""
+"""Number of rows after which `unbundled` stops expanding repeated events.
+
+This is enough for a day of one error per second. The user can zoom in to see the rest.
+"""
 LANDMARKS: Final = frozenset({RowKind.FAULTS, RowKind.OUTAGES, RowKind.ELECTIONS, RowKind.MEMBERSHIP})
 
 
@@ -48,7 +51,11 @@ class RowGroup(NamedTuple):
 
 
 def unbundled(rows: Iterable[Row]) -> list[Row]:
-    """Expand the bundles in `RowGroup.rows`, newest first. Expansion stops after `_MAX_UNBUNDLED` rows."""
+    """Expand rows that contain repeats (`Row.repeats`) into one row per occurrence, newest first.
+
+    `rows` must be newest first, as in `RowGroup.rows`. Once the result has `_MAX_UNBUNDLED` rows, the remaining rows
+    are added without being expanded.
+    """
     found: list[Row] = []
     for row in rows:
         found += list(row.unbundled())[::-1] if len(found) < _MAX_UNBUNDLED else [row]
@@ -153,7 +160,10 @@ def _continues(row: Row, last: Row, previous: Row | None, winner: Row | None) ->
 
 
 def _concludes_election(row: Row, winner: Row) -> bool:
-    """Return whether a role change after a win belongs to that election, as when a loser learns the result."""
+    """Return whether a role change that follows an election win is still part of that election.
+
+    For example, a losing candidate becomes a follower when it learns the result.
+    """
     if row.is_election or (row.is_step_down and row.nodes == winner.nodes):
         return False
     return row.term is not None and row.term == winner.term

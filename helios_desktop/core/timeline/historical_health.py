@@ -247,7 +247,11 @@ def _consequence(health: ClusterHealth, tolerance: int | None) -> str:
 
 
 def _without_faults(health: ClusterHealth, state: ClusterState, *, is_unseen: bool) -> ClusterHealth:
-    """Set the level and headline for a time without faults. A healthy status requires positive evidence."""
+    """Return a copy of `health` with the level and headline for a time without known faults.
+
+    The absence of faults is not enough to report the cluster as healthy: all members must have been reachable, and
+    writes must have been working or idle.
+    """
     is_whole = all(member.reachability is Reachability.REACHABLE for member in health.members.values())
     is_working = health.writes in (Writes.WORKING, Writes.IDLE)
     if is_whole and is_working and health.level is not Health.UNKNOWN:

@@ -186,7 +186,8 @@ def _latest_version(incident: Incident, state: ClusterState) -> Incident:
 def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
     """Return whether to show a duration after the title.
 
-    An outage's duration appears in the impact section, and the durations of multiple faults appear in the timeline.
+    It is omitted for an outage, whose duration is in the impact section, and for multiple faults, whose durations are
+    in the timeline.
     """
     is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
     return len(parts) <= 1 and not (is_outage or incident.is_countdown)
@@ -296,7 +297,11 @@ def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[T
 
 
 def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
-    """Return the graph keys named by the clues, falling back to each rule's defaults. The commit rate comes last."""
+    """Return the keys of the graphs to show for an incident.
+
+    For each rule involved, these are the graphs that its clues refer to, or all of the rule's graphs if there are no
+    such clues. The commit rate graph is always added last.
+    """
     keys: list[str] = []
     for rule in (RULES[part[0].cause] for part in parts):
         clue_keys = {clue.graph for clue in incident.clues if clue.cause == rule.name}

@@ -135,7 +135,10 @@ class Row(Struct, frozen=True, kw_only=True):
         return 1 + len(self.repeats) // _REPEAT.size
 
     def unbundled(self) -> Iterator["Row"]:
-        """Yield one row per bundled occurrence, oldest first. Repeats of an unrecognized message omit its text."""
+        """Expand this row and its `repeats` into one row per occurrence, oldest first.
+
+        For an unrecognized message, only the first row includes the message text.
+        """
         first = replace(self, repeats=b"")
         yield first
         rest = "…" if self.is_unread else self.rest
@@ -163,7 +166,10 @@ class Row(Struct, frozen=True, kw_only=True):
         return Position(self.at_ns, -1 if self.event is None else self.event, self.key)
 
     def end_text(self, time_text: Callable[[EpochNs], str]) -> str:
-        """Format the *End* column with `time_text`. Return `unknown` for a missed end, and "" if there is no end."""
+        """Return the text for the row's *End* column, using `time_text` to format the time.
+
+        Returns "unknown" if the monitor missed the end, and "" if the row is ongoing or has no duration.
+        """
         if self.end_ns is not None:
             return time_text(self.end_ns)
         return "unknown" if self.is_end_unknown else ""

@@ -269,7 +269,9 @@ class Timeline:
         return self.oldest(query, limit, position)[::-1] + self.newest(query, limit, position)
 
     def rest_of_groups(self, query: Query, page: Sequence[Row], zone: Zone, *, is_backwards: bool) -> list[Row]:
-        """Return the rows outside a page that `group_repeats` needs to complete its error and snapshot groups.
+        """Return the rows outside a page that belong to the page's groups of repeated errors or snapshots.
+
+        Pass them to `group_repeats` together with the page, so that the groups are complete.
 
         Args:
             query: The query that produced the page.

@@ -30,7 +30,10 @@ class CertificatePoller:
         self._due_ns = 0
 
     async def read_if_due(self, connector: Connector) -> str:
-        """Check the certificate if due, and return its expiry as observation text, or "" if not due or unknown."""
+        """Read the certificate's expiry time if a check is due, and return it as a string of epoch seconds.
+
+        Return "" if no check is due or the expiry time is unknown.
+        """
         now_ns = self._now_ns()
         if now_ns < self._due_ns:
             return ""

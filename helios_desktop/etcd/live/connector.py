@@ -34,7 +34,10 @@ _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0
 """Age after which a stream is assumed to have completed its handshake, ruling out TLS as the reason it closed."""
 TLS_PAUSE_S: Final = 5.0
-"""Time to cache a TLS failure unless the certificate files change, because etcd logs every failed handshake."""
+"""Time for which a TLS failure is cached instead of retried, because etcd logs every failed handshake.
+
+Changing the certificate files invalidates the cached failure.
+"""
 
 
 @dataclass(frozen=True)
@@ -70,7 +73,11 @@ class Connector:
         return await self._open(self._address, protocol, HTTP_2)
 
     def metrics_ports(self) -> Sequence[Address]:
-        """Return the addresses to try for metrics: the configured port, or else the client port and all known ports."""
+        """Return the addresses to try for metrics.
+
+        If the user configured a metrics port, only that port is tried. Otherwise, the client port comes first, followed
+        by the metrics ports of known distributions.
+        """
         address = self._address
         user_port = self._endpoint.metrics_port
         ports = METRICS_PORTS

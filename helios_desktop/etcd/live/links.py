@@ -43,7 +43,11 @@ class LinkBytes(Struct, frozen=True, gc=False):
 
 
 def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes, period_ns: int = 0) -> tuple[LinkBytes, ...]:
-    """Append `new` to the recent intervals, or reset them if it is too long. `period_ns` is the scrape period or 0."""
+    """Return the most recent scrape intervals with `new` appended.
+
+    The result is empty if `new` is too long to reflect the current state of the links. `period_ns` is the scrape
+    period, which raises that limit when polling is slow.
+    """
     is_recent = new.until_ns - new.since_ns <= max(_MAX_INTERVAL_NS, period_ns + NS)
     return (*intervals[1 - _KEPT_INTERVALS :], new) if is_recent else ()
 

@@ -71,7 +71,12 @@ class MemberFinder:
         return len(self.seen) > 1
 
     async def find(self, listed: MemberList, own_id: str, *, is_balancer: bool) -> Mapping[str, Address]:
-        """Return member addresses by ID. Unresponsive members are only included if another member is reachable."""
+        """Return the address at which to monitor each member, by member ID.
+
+        Once any member has responded at an advertised address, the other members' advertised addresses are assumed to
+        work too. Until then, members are addressed through the load balancer if `is_balancer`, and otherwise the result
+        is empty.
+        """
         if listed.members != self._listed:
             self._listed = listed.members
             self._candidates = self._find_candidates(listed)
@@ -153,7 +158,8 @@ class MemberFinder:
 def may_list_differ(before: StatusResponse | None, status: StatusResponse, polls: int) -> bool:
     """Return whether the member list may have changed since the status `before`, which was `polls` polls ago.
 
-    A membership change adds a Raft log entry without increasing the revision.
+    A membership change adds a Raft log entry without increasing the revision, so it shows as a difference between the
+    number of applied entries and the number of writes.
     """
     if before is None:
         return True

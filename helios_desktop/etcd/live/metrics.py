@@ -199,7 +199,8 @@ def scrape_of(
         return Scrape(took_ms, gauges, None, uptime_s)
 
     differences = {name: value - before.get(name, 0) for name, value in after.items() if not name.startswith(GAUGES)}
-    # The start time also changes if the member's clock is adjusted.
+    # A new start time only indicates a restart if the uptime is short, because adjusting the member's clock also
+    # changes it.
     is_young = uptime_s is not None and uptime_s <= interval_ms / 1000 + _CLOCK_TOLERANCE_S
     has_new_start = is_young and started_s != before.get(_STARTED)
     if has_new_start or any(value < 0 for value in differences.values()):
@@ -225,7 +226,7 @@ def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:
         prefix = f'{family}_bucket{{le="'
         buckets = {float(key[len(prefix) : -2]): scrape.count(key) for key in scrape.values if prefix in key}
         if buckets and min(buckets) != float("inf"):
-            buckets[min(buckets) / 2] = 0  # empty buckets are omitted, and each bound is twice the previous one
+            buckets[min(buckets) / 2] = 0  # restore the omitted empty bucket below; bounds double at each step
         elif buckets:
             buckets[_LAST_LIMIT_S] = 0
         stats = _stats(buckets)

@@ -188,7 +188,10 @@ class DataHashResult(Struct, frozen=True, gc=False):
 
 
 class DataHashResponse(Struct, frozen=True, gc=False):
-    """A hash response plus the requested revision, which etcd does not echo. 0 means the header's revision."""
+    """A data hash response together with the requested revision, which etcd does not echo.
+
+    A `revision` of 0 means that the latest revision was hashed, which is given in the response header.
+    """
 
     revision: BoundedInt
     response: DataHashResult

@@ -66,12 +66,18 @@ PROBE_AFTER_S: Final = 1.0
 """Time after which a pending status request triggers a concurrent TCP probe."""
 PROBE_TIMEOUT_S: Final = 1.5
 SLOW_MS: Final = 100.0
-"""Status latency, in excess of two handshake times, at which the network latency is measured again."""
+"""Threshold for a slow status request, on top of twice the TCP handshake time.
+
+A slow request causes the handshake time to be measured again.
+"""
 MEASURE_PERIOD_NS: Final = 10 * NS
 """Minimum interval between network latency measurements, because etcd logs every incomplete TLS handshake."""
 FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
 MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
-"""Maximum exponential backoff between searches for the metrics port. The member logs every attempt."""
+"""Maximum delay between searches for the metrics port.
+
+The delay doubles after each failed search, because the member logs every attempt.
+"""
 _TEMPORARY_CAUSES: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED})
 _MAY_BE_TUNNEL: Final = frozenset({Cause.REFUSED, Cause.UNREACHABLE, Cause.NO_RESPONSE})
 _MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
@@ -368,7 +374,11 @@ class EtcdSession:
         return self._now_ns() - self._responded_ns < METRICS_PERIOD_NS * self._slowdown + NS // 2
 
     async def _probe(self, link: _Link) -> Failure | None:
-        """Measure a TCP handshake, and return the failure to report if the status times out (None if unknown)."""
+        """Measure the TCP handshake time, and return the failure to report if the status request times out.
+
+        The failure is `Cause.NO_RESPONSE` if the host accepts the connection, and the connection error otherwise.
+        Return None if a proxy or load balancer makes the probe inconclusive.
+        """
         self._measured_ns = self._now_ns()
         try:
             took_s = await link.connector.measure_connect(PROBE_TIMEOUT_S)
@@ -472,7 +482,11 @@ class EtcdSession:
         return text if is_new else ""
 
     async def _find_members(self, link: _Link) -> None:
-        """Report discovered member addresses. Return when the session should switch to its member's direct address."""
+        """Discover the members' addresses continuously, and pass them to the `on_members` callback.
+
+        Returns only when a session behind a load balancer has found its member's direct address, so that `run`
+        reconnects there.
+        """
         while True:
             await self._is_settled.wait()
             self._is_settled.clear()

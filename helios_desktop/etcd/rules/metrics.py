@@ -13,7 +13,10 @@ MIN_STALL_NS: Final = 7 * NS // 2
 PROMPT_MS: Final = 1_000
 """Response delay beyond which a process may have been paused, which would explain any inactivity."""
 NEARLY_FULL: Final = 0.8
-"""Fraction of the quota at which a database is nearly full. Chosen to warn before etcd's mixin does at 95%."""
+"""Fraction of the quota at which a database counts as nearly full.
+
+Chosen to warn earlier than etcd's own Prometheus alert rules, which fire at 95%.
+"""
 
 
 def measured_members(context: RuleContext) -> Iterable[tuple[str, MemberReport]]:

@@ -1,6 +1,7 @@
 """Desktop notifications over the D-Bus session bus (org.freedesktop.Notifications). Import it only on Linux.
 
-desktop-notifier hides failures and cannot replace a notification. PySide's QtDBus sends numbers with the wrong type.
+The alternatives are unsuitable: the desktop-notifier package hides failures and cannot replace a notification, and
+PySide's QtDBus sends numbers with the wrong type.
 """
 
 import asyncio

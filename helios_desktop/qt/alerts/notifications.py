@@ -166,7 +166,10 @@ class DesktopNotifications:
         self._tasks.start(self._connect())
 
     def find(self, key: Any) -> ClusterAlert | None:
-        """Return the alert for a notification `key` passed to the service or fallback, or None if it is unknown."""
+        """Return the alert that a notification was shown for, or None if `key` is unknown.
+
+        `key` is the value that this class passed to the notification service or the tray fallback.
+        """
         return self._shown.get(key)
 
     async def close(self) -> None:

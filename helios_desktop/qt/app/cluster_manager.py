@@ -67,10 +67,10 @@ class ClusterManager:
         self.scratch = scratch
 
     async def apply_retention(self) -> NoReturn:
-        """Delete expired journal data of closed clusters after 15 s and then hourly, until cancelled.
+        """Periodically delete expired data from the journals of closed clusters, until cancelled.
 
-        Run this as a task; deletion happens in a worker thread. For open clusters, the journal writer applies
-        retention.
+        The first pass runs after 15 s and later passes run hourly, in a worker thread. For open clusters, the journal
+        writer applies retention.
         """
         await asyncio.sleep(_FIRST_RETENTION_S)
         while True:

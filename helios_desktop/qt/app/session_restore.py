@@ -26,7 +26,7 @@ from helios_desktop.qt.connect.config_builder import FieldError, make_config, un
 from helios_system.tasks import report_error
 
 SUCCESS_AFTER_S: Final = 10.0
-"""Uptime after which a session restore counts as successful."""
+"""Time that the app must run without crashing before a session restore counts as successful."""
 MAX_ATTEMPTS: Final = 2
 FIRST_CLUSTER_S: Final = 1.0
 """Head start given to the last displayed cluster before the others are opened."""

@@ -24,7 +24,7 @@ from helios_system.compat import IS_WINDOWS
 from helios_system.root_safety import user_id
 
 RESPONSE_MS: Final = 2_000
-"""Time to wait for the running instance to respond before starting normally."""
+"""Time that a new process waits for the running instance to respond, before opening its own window."""
 
 _log = logging.getLogger(__name__)
 

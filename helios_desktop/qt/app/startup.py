@@ -110,7 +110,8 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
                     components.start_session(request)
                     await window.wait_closed()
             finally:
-                # A logout closes the window, sends a signal and ends the display, all at about the same time.
+                # Shield the shutdown from cancellation, because a logout closes the window, sends a signal and closes
+                # the display at about the same time.
                 await uninterrupted(components.shut_down())
 
         if screenshot and components.errors.has_reported:
@@ -135,7 +136,10 @@ async def _resolve_cluster(start: StartOptions, host: WindowHost) -> ClusterConf
 
 @contextmanager
 def _handle_start_errors(start: StartOptions, window: MainWindow) -> Iterator[None]:
-    """Show a failure to open the source in the window, or re-raise it if the CLI should report it and exit."""
+    """Catch errors from opening the requested cluster or recording, and show them in the window.
+
+    An error is re-raised if the CLI should report it and exit instead, as described in `run`.
+    """
     try:
         yield
     except InvalidOptionError:

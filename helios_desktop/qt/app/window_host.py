@@ -157,8 +157,9 @@ class WindowHost:
         self.window.panels.banner.confirm(f"{cluster.shown_config.name} was closed, and is no longer monitored.")
 
     def _follow_navigator(self) -> None:
-        """Record the displayed cluster in the session, show its message, and prompt for login or approval if needed.
+        """Respond to a change of the displayed cluster.
 
+        Record the cluster in the session, show its error message, and prompt for a login or address approval if needed.
         Each message is shown only once, so that it can be dismissed.
         """
         live = live_of(self._navigator.shown)

@@ -83,7 +83,10 @@ class RecentRecording(Struct, frozen=True):
 
 
 def read_last_state(journal: Path) -> LastKnownState | None:
-    """Read a cluster's last known state from its journal. Return None if it is missing, empty or unreadable."""
+    """Read a cluster's last known state from its journal.
+
+    Return None if the journal is missing, empty or unreadable.
+    """
     if not journal.is_file():
         return None
     try:
@@ -283,7 +286,10 @@ class SavedClusterRow(RowButton):
         return self._is_first and not any(button.hasFocus() for button in buttons)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Request removal on Delete. While `manage` has the focus, propagate keys so that Enter activates it."""
+        """Emit `remove_requested` when Delete is pressed.
+
+        While the *Manage* button has the focus, keys propagate to the window instead, so that Enter clicks that button.
+        """
         if self.manage.hasFocus():
             event.ignore()
         elif event.key() == Qt.Key.Key_Delete:

@@ -72,7 +72,10 @@ def needs_data_hashes(context: ActionContext) -> str:
 
 
 def needs_live_cluster(context: ActionContext) -> str:
-    """Require a live cluster, possibly behind a recording. Return the disabled reason, or "" if satisfied."""
+    """Require a live cluster, even if a recording is currently displayed in its place.
+
+    Return the reason the action is disabled, or "" if it is available.
+    """
     return "" if context.has_live else "No cluster is open."
 
 

@@ -28,7 +28,10 @@ _WITHOUT_MENU: Final = {
 
 
 class ShortcutsDialog(ModalDialog):
-    """Dialog that lists shortcuts by menu. It is deleted when closed, since action titles depend on the context."""
+    """Dialog that lists the keyboard shortcuts, grouped by menu.
+
+    The dialog is deleted when closed instead of being reused, because action titles change with the displayed page.
+    """
 
     def __init__(self, commands: Commands, parent: QWidget) -> None:
         super().__init__("Keyboard shortcuts", parent, MEDIUM)

@@ -16,7 +16,10 @@ _GC_BUSY_MS: Final = 200
 _GC_IDLE_MS: Final = 1_000
 """Interval between checks while there is little garbage."""
 _GROWTH: Final = 1.25
-"""Growth in the object count that justifies a slow full collection, as in CPython."""
+"""Factor by which the object count must grow before another full collection runs.
+
+Full collections are slow, so CPython limits them in the same way.
+"""
 
 
 @contextmanager

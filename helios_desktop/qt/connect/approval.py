@@ -23,7 +23,10 @@ _TLS_OPTIONS: Final = {
 
 
 def send_secret_box(config: ClusterConfig, parent: QWidget) -> QMessageBox:
-    """Return a message box that asks to approve `config.unapproved`. Its result is `YES` for *Send*."""
+    """Return a message box that asks whether to send the stored password or token to unapproved hosts.
+
+    The hosts come from `config.unapproved`. The box's result is `YES` if the user clicks *Send*.
+    """
     secret = "password" if config.credentials.password else "token"
     hosts = dict.fromkeys(destination.host for destination in config.unapproved)
     box = _question_box(config.name, f"Send the stored {secret} to {', '.join(hosts)}?", config.scope_changes, parent)
@@ -44,7 +47,10 @@ def one_off_options(saved: SavedCluster, in_use: SavedCluster, entered: SavedClu
 
 
 def save_options_box(cluster: SavedCluster, options: Iterable[str], parent: QWidget) -> QMessageBox:
-    """Return a message box that asks whether to save `one_off_options`. Its result is `YES`, `NO` or *Cancel*."""
+    """Return a message box that asks whether to save TLS options that were given only for this run.
+
+    `options` contains the field names from `one_off_options`. The box's result is `YES`, `NO` or *Cancel*.
+    """
     values = {name: getattr(cluster, name) for name in options}
     lines = [_TLS_OPTIONS[name].format(value) for name, value in values.items() if value]
     box = _question_box(cluster.name, "Also save these TLS settings from the current run?", lines, parent)

@@ -316,7 +316,10 @@ def _field_of(failure: CheckResult) -> str:
 
 
 def _advice(result: CheckResult) -> str:
-    """Return the advice for a result, overriding default advice that is meant for the CLI or an open connection."""
+    """Return the advice to show in the Connect dialog for a test result.
+
+    Some of the default advice is written for the CLI or for an open connection, so the dialog substitutes its own.
+    """
     if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE:
         return "Start etcd with --listen-metrics-urls and specify that port as the metrics port."
 

@@ -170,9 +170,10 @@ class ConnectController:
         self._start(partial(self._log_in, config), can_wait=True)
 
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
-        """Connect to a cluster's unapproved hosts and `new_addresses`. Ask first if a secret would leave its scope.
+        """Connect to a cluster's unapproved hosts and to `new_addresses`. Does not block.
 
-        Does not block. If the user declines, nothing changes. New addresses are not saved.
+        If this would send the password or token to a host that the user has not approved, ask first. If the user
+        declines, nothing changes. New addresses are not saved.
         """
         self._start(partial(self._approve, cluster, new_addresses), can_wait=True)
 
@@ -303,7 +304,8 @@ class ConnectController:
         saved_cluster = replace(old_cluster, addresses=tuple(new_addresses))
         # Command-line options remain in effect but are not saved.
         connection = replace(cluster_in_use(old_cluster, config), addresses=saved_cluster.addresses)
-        # Clicking Add approves the hosts in the field, but none that were added to the file meanwhile.
+        # Clicking Add approves only the hosts in the banner's field, not hosts that were added to the saved cluster's
+        # file in the meantime.
         credentials = config.scoped_credentials(destinations_of(added_addresses, config.tls))
         new_config = make_config(connection, credentials)
         if saved_cluster.id:
@@ -359,7 +361,8 @@ class ConnectController:
         if cluster is not None:
             await self._reconfigure(cluster, answer.config)
 
-        # Write only if something changed, because a locked keyring appears empty.
+        # Write only if something changed. A locked keyring appears empty, so an unconditional write could erase the
+        # stored secret.
         credentials = answer.config.credentials
         login_to_keep = credentials if answer.saved_id else Credentials(credentials.username)
         if credentials.is_typed or login_to_keep != in_keyring:

@@ -118,9 +118,10 @@ class ConnectDialog(ModalDialog):
     def accept(self) -> None:
         """Test the connection if necessary, and accept the dialog once the test passes.
 
-        A second call connects anyway if the running test has found a working server, or if the failed test
-        `should_monitor`, as in an outage. Credentials that were just rejected are not resent. Edits that add no
-        address are accepted without a test.
+        A second call accepts the dialog without a passed test in two cases: the running test has already found a
+        working server, or the test failed but the cluster is still worth monitoring, as in an outage.
+
+        Credentials that were just rejected are not resent. Edits that add no address are accepted without a test.
         """
         check = self.test.check
         is_ready = check is not None and check.is_ready

@@ -175,7 +175,10 @@ class ConnectForm(QWidget):
     # Applicable rows and their values
 
     def _set_choice(self, choice: ConnectionType) -> None:
-        """Set the connection type, expanding the advanced rows if any is filled in so that no hidden value is used."""
+        """Set the connection type.
+
+        The advanced rows are expanded if any of them is filled in, so that the user sees every value that is used.
+        """
         self.choice = choice
         is_used = any(self._text(name) for name in choice.more_rows)
         self.more.setChecked(is_used or self.skips_verify.isChecked())

@@ -67,7 +67,7 @@ _REDRAW_NS: Final = 900_000_000
 _STABLE_REDRAW_NS: Final = 4_900_000_000
 """Maximum redraw interval, roughly the time between a node's status messages."""
 _STABLE_STEPS: Final = 60
-"""Minimum number of redraws per visible time span while the cluster is stable."""
+"""Minimum number of redraws while a stable cluster's graph scrolls by its full width."""
 _MAX_PLOT_AGE_NS: Final = 30 * NS
 """Maximum interval between replots, even if the graph has scrolled by less than a pixel."""
 
@@ -249,7 +249,7 @@ class GraphCanvas(QWidget):
         latency = self.selection.graphs[LATENCY]
         lines = latency.definition.lines(series_keys(latency.data.periods), latency.data.state)
         statistics = [line.name for line in lines if not line.is_member]
-        # Include senders outside the visible range, because the range itself depends on this width.
+        # Include sending nodes even if their samples are out of view, because the visible range depends on this width.
         senders = set(map(names.of, {node for _since_s, node in latency.senders if node}))
 
         full_names = ["cluster", *self.view.latest.members, *(line.name for line in lines)]
@@ -381,7 +381,10 @@ class GraphCanvas(QWidget):
         return self.range.visible(end_ns, width)
 
     def _should_freeze_axis(self) -> bool:
-        """Return whether to keep the time axis scale, which is the case while hovering unless the layout changed."""
+        """Return whether the time axis should keep its current scale.
+
+        The scale is kept while the cursor is over the graphs, unless the layout has changed since the last call.
+        """
         view = self.view
         keys = [graph.definition.key for graph in self.graphs]
         previous_layout = self._last_layout
@@ -593,7 +596,8 @@ class GraphCanvas(QWidget):
 
     def _show_card_state(self) -> None:
         self._fill_tables()
-        # Like the cards, the graph list keeps its old values while loading. Updating it is a third of a seek's cost.
+        # Like the node cards, the graph list keeps its old values while loading. This saves time, because updating the
+        # list accounts for a third of the cost of selecting a time.
         if not (self.view.is_loading or self._is_stale):
             self.data = self.data._replace(card_state=self._card_state)
             self.updated.emit()

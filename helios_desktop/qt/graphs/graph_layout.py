@@ -26,7 +26,10 @@ NAME_GAP_PX: Final = 10
 MIN_GRAPH_PX: Final = 60
 FIRST_GRAPH_PX: Final = 180
 OTHER_GRAPH_PX: Final = 36
-"""Minimum height of each additional graph. It is shown only if it fits without shrinking the first graph."""
+"""Minimum height of each graph after the first.
+
+Such a graph is shown only if it fits without shrinking the first graph.
+"""
 TITLE_PX: Final = 22
 """Height of the title row above each plot."""
 MIN_BAND_PX: Final = 3.0

@@ -132,7 +132,8 @@ class LegendTable(QTableWidget):
         for number, row in enumerate(rows):
             self._show_row(layout, number, row, px, is_highest=number == peak_row and len(rows) > 1)
 
-        # Among several leaders, the current one comes first and matters more than an earlier peak.
+        # Scroll to the row with the highest peak. If the lines come from successive leaders, scroll to the first row
+        # instead, because the current leader matters more than an earlier peak.
         main_row = 0 if rows[0].line.sender else peak_row
         if (main_row, max_rows) != self._scrolled_for and not self.underMouse() and not self.hasFocus():
             self._scrolled_for = main_row, max_rows

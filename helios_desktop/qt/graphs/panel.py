@@ -27,7 +27,7 @@ _POINTER_STEPS: Final = 100
 class GraphsPanel(GraphCanvas):
     """A `GraphCanvas`, with the same arguments, that responds to the mouse and the keyboard.
 
-    A click pins a time, a drag selects a time range, the wheel zooms, and a double click returns to the live view.
+    A click selects a time, a drag selects a time range, the wheel zooms, and a double click returns to the live view.
     """
 
     pointed = Signal(object)
@@ -177,7 +177,11 @@ class GraphsPanel(GraphCanvas):
         return "\n".join(_tooltip_lines(part.rows, at_ns)) or role_tip(lane, part, self.view.times)
 
     def _bar_row(self, at_ns: int, lane_number: int) -> Row | None:
-        """Return the timeline row for a lane bar: its fault, or the event that started its role."""
+        """Return the timeline row for the bar at `at_ns` in a lane.
+
+        For a fault bar, this is the fault's row. For a role bar, it is the row of the event that gave the node its
+        role. Returns None if there is no bar or no such event.
+        """
         source = self.view.source
         lane = self._lane_at(lane_number)
         if source is None or lane is None:

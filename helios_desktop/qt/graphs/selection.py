@@ -81,7 +81,10 @@ class GraphSelection:
         """Keys of the built-in graphs, which exist for every source."""
 
         self.latency = LATENCY
-        """Key of the latency graph that determines write time: leader RPCs or disk syncs, depending on the source."""
+        """Key of the main latency graph, which shows the latency that determines how long writes take.
+
+        Depending on the source, this is the latency of the leader's RPCs or of disk syncs.
+        """
         self.latencies: dict[str, list[str]] = {}
         """Available statistics by RPC type."""
         self.rpc = ""

@@ -32,7 +32,10 @@ LENGTHS_S: Final = (60, 300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, E
 DEFAULT_LENGTH_S: Final = 600
 _LENGTH_TEXTS: Final = {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}
 _STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
-"""Durations that a new cluster's range grows through as data accumulates. Kept few, as each step is a visible jump."""
+"""Successive lengths of the visible time range while a new cluster accumulates data.
+
+There are only a few steps, because each one makes the graphs jump.
+"""
 _GROWTH_S: Final = 300
 """Increment by which the `EVERYTHING` range grows."""
 _MARGIN_PX: Final = 4

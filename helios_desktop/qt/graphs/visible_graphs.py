@@ -78,7 +78,10 @@ class VisibleGraphs(QObject):
             self.choose(keys)
 
     def choose(self, keys: Sequence[str]) -> None:
-        """Select and persist these graphs (top to bottom), restore any enlarged graph, and emit `changed`."""
+        """Select and persist the graphs with these keys, and emit `changed`.
+
+        `keys` is ordered from top to bottom. An enlarged graph returns to its normal size.
+        """
         self._selection.show(keys)
         self._view.navigator.enlarge(None)
         for removed_key in self._view.nav_state.isolated.keys() - set(keys):

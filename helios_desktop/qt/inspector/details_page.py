@@ -236,7 +236,10 @@ class DetailsText(QTextBrowser):
         self.images: Mapping[str, QImage] = {}
         """Images keyed by their `<img src=…>` name."""
         self.marked: list[str] = []
-        """Key path suffix of the JSON line to highlight. The view scrolls to that line when the subject changes."""
+        """Trailing keys of the path to the JSON value to highlight, or [] for no highlight.
+
+        The view scrolls to the highlighted line when the page shows a different item.
+        """
         self.setProperty("kind", "page")
         self.setFrameShape(QFrame.Shape.NoFrame)
         self.setOpenLinks(False)
@@ -383,7 +386,10 @@ class DetailsText(QTextBrowser):
         return image
 
     def focusOutEvent(self, event: QFocusEvent) -> None:
-        """Clear the selection so that updates resume, unless the focus moves to a menu whose *Copy* may need it."""
+        """Clear the text selection, so that page updates resume.
+
+        The selection is kept if the focus moves to a menu, because the menu's *Copy* action may need it.
+        """
         super().focusOutEvent(event)
         is_menu = event.reason() in {Qt.FocusReason.PopupFocusReason, Qt.FocusReason.MenuBarFocusReason}
         if self.has_selected_text and not is_menu:

@@ -56,7 +56,10 @@ MAX_EVIDENCE: Final = 12
 """Maximum number of evidence messages to list. Events rarely have more than three."""
 _ATTEMPTS: Final = 20
 _RETRY_S: Final = 0.3
-"""Delay between journal read attempts. Live events are written within 0.25 s."""
+"""Delay between journal read attempts.
+
+Live events reach the journal within 0.25 s, so one retry is normally enough.
+"""
 _OWN_MESSAGE: Final = "message"
 _MESSAGES: Final = frozenset({Kind.FRAME, Kind.REST})
 _EVENT: Final = "event:"
@@ -333,7 +336,10 @@ class EventDetails(DetailsPage):
 
 
 def _path_of(key: SeriesKey) -> list[str]:
-    """Return the JSON key path suffix of a series' value in its message, or [] if it derives from several fields."""
+    """Return the trailing JSON keys that locate a series' value in its source message.
+
+    Return an empty list if the value is derived from several fields.
+    """
     field = f"{key.stat.replace('interval mean', 'avg')}_value_ms"
     if key.kind == "peer":
         rpc = key.rpc or "append_entries"

@@ -44,7 +44,7 @@ MAX_REASONS: Final = 16
 _SAMPLE_FRACTIONS: Final = (0.5, 0.75, 0.9, 0.25)
 """Fractions of a past incident's duration at which to look for failed links.
 
-Reports near the start or end of the incident may not show the failure.
+The middle is tried first, because reports near the start or end of the incident may not show the failure.
 """
 
 
@@ -212,9 +212,10 @@ class IncidentDetails(DetailsPage):
         )
 
     def _state_during(self, description: IncidentDescription) -> ClusterState | None:
-        """Return a state from the incident in which links had failed, loading it in the background on first use.
+        """Return a cluster state from during the incident that shows at least one failed link.
 
-        Return None while loading, or if no such state is found.
+        The first call starts loading the state in the background. Return None while it is loading, or if no such state
+        is found.
         """
         source = self._view.source
         path = None if source is None else source.recording_path

@@ -125,7 +125,8 @@ class NodeDetails(DetailsPage):
         view = self._view
         health = view.health
         member = health.members.get(node.id) or MemberHealth(node.id)
-        # In history view, only a lost member's reason is phrased retrospectively. Others use the present tense.
+        # In history view, use the reason only for a lost member. Other reasons are in the present tense, which would be
+        # wrong for a past time.
         reason = member.reason if view.past is None or member.is_lost else None
         state_text = f"{view.state.role_word(member)}." if reason is None else reason.text
         findings = [finding for finding in health.findings if node.id in finding.nodes]

@@ -106,7 +106,10 @@ def new_note_subject(at_ns: EpochNs, until_ns: EpochNs | None, summary: str, sty
 
 _POLL_INTERVAL_S: Final = 0.1
 _MAX_POLLS: Final = 30
-"""Maximum number of polls for a saved note. A live journal writes notes within 0.25 s unless the disk is slow."""
+"""Maximum number of times to check whether a note has been written to the file.
+
+A live journal normally writes notes within 0.25 s. The remaining attempts allow for a slow disk.
+"""
 
 
 class _LoadedNotes(NamedTuple):

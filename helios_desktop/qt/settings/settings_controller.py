@@ -65,7 +65,10 @@ class SettingsController(QObject):
         )
 
     def show_problems(self) -> None:
-        """Pass the settings file's errors to `show_error`, or "" once they are fixed. Call it after each change."""
+        """Show the errors in the settings file, or clear the message once they are fixed.
+
+        Call this whenever the settings change.
+        """
         problem = self._settings.problem
         if problem or self._reported_problem:
             self._show_error(problem)

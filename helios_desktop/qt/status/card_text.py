@@ -86,7 +86,10 @@ class Card(NamedTuple):
 
     @property
     def brief(self) -> str:
-        """Short detail for the *All clusters* page: the first available of cause, note and lag, or ""."""
+        """Short text about the node for the *All clusters* page.
+
+        This is the node's problem if it has one, otherwise `note`, otherwise its lag. Empty if none is available.
+        """
         details = [*self.cause_parts, self.note]
         if self.role is not Role.LEADER:
             lags = (value for value in self.values if value.label == LAG.label and value.text != UNKNOWN)
@@ -126,7 +129,10 @@ def _reported_text(node: NodeState, times: TimeStyle) -> str:
 
 
 def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
-    """Return a member's last known role and its display text. The role is unknown if the member was lost."""
+    """Return a member's last known role and its display text, such as `was leader`.
+
+    The role is `Role.UNKNOWN` if the member was last known not to be participating in the cluster.
+    """
     for span in reversed(state.role_spans.get(member.id, ())):
         if span.role is None:
             break
@@ -155,7 +161,7 @@ def _with_error(card: Card, state: ClusterState, now_ns: int) -> Card:
 
 
 def _with_finding(card: Card, member: MemberHealth, health: ClusterHealth) -> Card:
-    """Add the health finding, if any, to the card of a member that is not lost."""
+    """Add the health finding, if any, to the card of a member that has not dropped out of the cluster."""
     if not member.label:
         return card
     for finding in health.findings:
@@ -181,7 +187,7 @@ def _lost_card(member: MemberHealth, state: ClusterState, health: ClusterHealth,
 
 
 def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Card:
-    """Build the card for a member that is not lost."""
+    """Build the card for a member that has not dropped out of the cluster."""
     node = state.nodes[member.id]
     is_past = member.is_unknown
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
@@ -211,7 +217,7 @@ def _card(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
 def _values(context: NodeContext) -> Iterator[CardValue]:
     definitions = NODE_VALUES
     if LAG.is_off(context):
-        # One link replaces all status values.
+        # The status subscription is off, so show a single "Turned off" link instead of every value that depends on it.
         yield CardValue("Term and lag", TURNED_OFF, is_off=True)
         definitions = tuple(value for value in definitions if value.topic is not Topic.STATUS)
 

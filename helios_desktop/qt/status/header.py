@@ -487,7 +487,7 @@ def _connection_headline(
         lost_text = f"{_LOST} {members_text(lost_nodes)}"
 
     if not any(observer.connection.phase in RECEIVING for observer in observers):
-        # Until the connection has worked once, the user is still setting it up.
+        # If no members are known, the user is still setting up the connection, so suggest the next step.
         second_sentence = ClusterHealth().writes_text if state.members else problem.next_step
         since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
         text = lost_text if problem.observer.node in lost_nodes else "Not connected"

@@ -14,7 +14,10 @@ WIDE_PX: Final = 2_560
 
 
 class Dimensions(NamedTuple):
-    """Font and layout sizes in pixels. Font sizes are scaled later by `ui_font`, and the rest by `dimensions_for`.
+    """Font and layout sizes in pixels.
+
+    `dimensions_for` scales the layout sizes to match the system font. It leaves the font sizes unscaled, because
+    `ui_font` scales them.
 
     Attributes:
         axis: The font size of axes.

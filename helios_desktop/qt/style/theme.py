@@ -36,7 +36,10 @@ BADGES: Final = {
 }
 """Selectable background colours for environment labels such as PROD. Distinct from the status colours."""
 TILE: Final = QColor("#16202c")
-"""Background colour of the app icon. Contrasts with both light panels and the dark theme's colours."""
+"""Background colour of the app icon and the tray icon.
+
+It contrasts with a light desktop panel behind the icon, and with the dark theme's status colours drawn on top.
+"""
 _EQUAL_CONTRAST: Final = 0.179
 """Background luminance at which black and white text have equal WCAG contrast."""
 

@@ -180,7 +180,10 @@ class SubscriptionsButton(ToolButton):
 
     @property
     def topics(self) -> frozenset[Topic]:
-        """The displayed cluster's subscribed topics, or all topics if `monitor` is None or relayed."""
+        """The topics that the displayed cluster is subscribed to.
+
+        Contains all topics if subscriptions do not apply, because `monitor` is None or is connected to a recorder.
+        """
         monitor = self.monitor
         return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics
 

@@ -77,7 +77,11 @@ class Chips(QWidget):
         self.changed.emit()
 
     def show_counts(self, counts: Mapping[RowKind, int | None]) -> None:
-        """Show the row count for each kind. A missing key means still counting, and None means not counted."""
+        """Show the row count for each kind.
+
+        A kind that is missing from `counts` is still being counted, and shows "…". A kind whose count is None shows no
+        number.
+        """
         if counts == self._counts:
             return
         self._counts = counts

@@ -131,7 +131,10 @@ class ExportDialog(BaseSaveDialog):
         return UTC if self.is_utc.isChecked() else None
 
     def _format_chosen(self) -> None:
-        """Update the file extension if it belongs to another format. Leave other file names unchanged."""
+        """Change the file name's extension to match the newly chosen format.
+
+        A name that does not end in an export format's extension is left unchanged.
+        """
         name = self.path.text().strip()
         self._clicked_format = self.format
         name_format = format_of(name, self.format)
@@ -290,7 +293,7 @@ class ExportDialog(BaseSaveDialog):
 
 
 def _scope_text(query: Query, view: ViewContext) -> str:
-    """Describe a query's scope, such as `ElectionBurst and membership with “node2”, 02:10:00 to 03:10:00`."""
+    """Describe a query's scope, such as `Elections and membership with “node2”, 02:10:00 to 03:10:00`."""
     if query.keys is not None:
         return "Selected rows"
     if query == Query(ALL_KINDS):

@@ -32,7 +32,10 @@ _LABELS_FROM_PX: Final = 1_060
 
 
 class _FilterField(QLineEdit):
-    """Filter input. Escape clears it; Down, Enter, or Escape in an empty field moves the focus on."""
+    """Text field for the timeline filter.
+
+    Down and Enter leave the field. Escape clears it, or leaves it if it is already empty.
+    """
 
     left = Signal()
     """Emitted when the user leaves the field by keyboard. The owner should focus the list."""
@@ -103,7 +106,7 @@ class TimelineHeader(QWidget):
         self.chips = Chips()
         self.selection = make_label(kind="dim")
         self.newer = ToolButton(kind="filled")
-        """Button that jumps to rows that arrived while the list was frozen."""
+        """Button that jumps to the newest rows when the list has stopped following them."""
         self.newer.hide()
         self.unseen_button = ToolButton("", "warning", kind="warning")
         """Button that jumps to incidents that the user has not seen yet."""
@@ -125,7 +128,10 @@ class TimelineHeader(QWidget):
 
     @property
     def applied_filter(self) -> EventFilter:
-        """The effective filter: `filter`, with its nodes overridden by the opened node, if any."""
+        """The filter in effect.
+
+        This is `filter`, except that an open node details page restricts it to that node.
+        """
         if self._view.node is None:
             return self.filter
         return replace(self.filter, nodes=frozenset({self._view.node}))
@@ -242,7 +248,7 @@ class TimelineHeader(QWidget):
             self._typing_timer.start()
 
     def _on_completed(self, text: str) -> None:
-        """Apply the chosen completion. If it is a key, offer completions for its values."""
+        """Apply the chosen completion. If it is a filter keyword such as `node:`, go on to suggest its values."""
         self.search.setText(text)  # Qt does that only while the field has the focus
         self._on_typed(text)
         if text.endswith(":"):

@@ -67,7 +67,7 @@ class TimelineModel(QAbstractListModel):
     def show(self, groups: Sequence[RowGroup]) -> None:
         """Replace all lines with `groups`, newest first, as from `group_repeats`. Expanded groups stay expanded."""
         self._groups = groups
-        # deduplicate: setting the clock back can repeat a day.
+        # Deduplicate the lines, because setting the clock back can repeat a day heading.
         lines_by_key = {line.key: line for line in self._lines()}
         lines = list(lines_by_key.values())
 

@@ -139,7 +139,10 @@ class PageStore(QObject):
         return self._origin.live is not None or query != self._last_query
 
     def counts(self, query: Query) -> dict[RowKind, int | None]:
-        """Return the match count for each kind. A missing key means still counting, and None means not counted."""
+        """Return the number of matching rows for each kind.
+
+        Kinds that are still being counted are omitted. The value is None for a kind that will not be counted.
+        """
         counts: dict[RowKind, int | None] = {}
         if self.is_valid:
             counts = {kind: self.page.counts.get(kind, 0) for kind in RowKind if kind is not RowKind.PERIODIC}
@@ -227,6 +230,6 @@ class PageStore(QObject):
 def _counts_periodic(query: Query) -> bool:
     """Return whether to count periodic messages for this query.
 
-    Filtering requires decoding every message, which is only worthwhile if they are listed.
+    Counting with a filter requires decoding every message, so it is done only if the query lists periodic messages.
     """
     return RowKind.PERIODIC in query.listed_kinds or without_range(query.filter) == EventFilter()

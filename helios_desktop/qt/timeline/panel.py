@@ -168,7 +168,7 @@ class TimelinePanel(QWidget):
             self.reload()
 
     def reload(self) -> None:
-        """Reload the whole timeline. Required after events are inserted before the first event."""
+        """Reload the whole timeline. Call this after older history has been added before the first event."""
         if self._store.read_error:
             self.header.show_message("")
         self._store.open()
@@ -176,7 +176,8 @@ class TimelinePanel(QWidget):
     def refresh(self) -> None:
         """Start loading new rows in the background. Call this periodically.
 
-        While the panel is hidden, rows are loaded only if a time is selected, since its headline is derived from them.
+        While the panel is hidden, rows are loaded only if a time is selected, because the health headline for that time
+        is derived from them.
         """
         if not self.isVisible() and self._view.navigator.selected is None:
             return
@@ -256,7 +257,10 @@ class TimelinePanel(QWidget):
 
     @property
     def _is_reading(self) -> bool:
-        """Whether a row is selected while periodic messages are listed, which would quickly push it out of view."""
+        """Whether a row is selected while periodic messages are listed.
+
+        New rows are held back in this case, because they would quickly push the selected row out of view.
+        """
         return self.rows.current is not None and RowKind.PERIODIC in self.query.listed_kinds
 
     def show_query(self) -> None:

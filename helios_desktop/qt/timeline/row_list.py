@@ -23,7 +23,10 @@ from helios_desktop.qt.widgets.dialogs import Index
 from helios_protocol.timestamps import EpochNs
 
 _MAX_PAINTS: Final = 32
-"""Size of the paint history. Rows are added at most ten times per second, so this covers `_MAX_DELAY_MS`."""
+"""Number of past paints whose visible rows are remembered, to find the row that a delayed click was aimed at.
+
+Rows are added at most ten times per second, so this is enough for a click that is delayed by `_MAX_DELAY_MS`.
+"""
 _MAX_DELAY_MS: Final = 3_000
 _OPEN_KEYS: Final = (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space)
 
@@ -216,7 +219,11 @@ class RowList(QListView):
             self.opened.emit(line.row)
 
     def _pressed_line(self, event: QMouseEvent) -> Line | None:
-        """Return the line that was under the cursor at click time. Rows may have shifted while the event was queued."""
+        """Return the line that was under the cursor when the user clicked.
+
+        Rows may have shifted while the event was queued, so this uses the rows that were painted at that time. Returns
+        None for a day heading, empty space or a line that has since been removed.
+        """
         # Both clocks count milliseconds since boot; the event's wraps at 32 bits. Synthetic events have no timestamp.
         now_ms = time.monotonic_ns() // 1_000_000
         waited_ms = (now_ms - event.timestamp()) % 2**32

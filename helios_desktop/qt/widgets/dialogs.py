@@ -63,8 +63,8 @@ def bring_up(dialog: QDialog) -> None:
 def make_file_chooser(parent: QWidget, title: str, *filters: str) -> QFileDialog:
     """Create a file chooser without showing it. The caller must handle a path that does not exist.
 
-    With `ExistingFile`, Qt's own dialog would report a missing file in a message box with its own event loop, and crash
-    in it when the window closes.
+    Qt's `ExistingFile` mode is not used, because it reports a missing file in a message box that runs a nested event
+    loop. Closing the window during that loop crashes the application.
 
     Args:
         parent: The parent widget.
@@ -89,7 +89,10 @@ class OpenFileDialog(QFileDialog):
         self.setFileMode(QFileDialog.FileMode.ExistingFile)
 
     def accept(self) -> None:
-        """Accept the selection, even if a file is missing, in which case Qt would show a blocking message box."""
+        """Accept the selection, even if a selected file does not exist.
+
+        Qt's implementation would show a blocking message box for a missing file.
+        """
         if all(map(QFileInfo.exists, self.selectedFiles())):
             super().accept()
         else:

@@ -191,8 +191,9 @@ def show_text(label: QLabel, text: str) -> None:
 def _set_text(label: QLabel, text: str) -> None:
     """Set the label's text, triggering a relayout only if its size changes.
 
-    `QLabel.setText` always requests a relayout, which propagates to the window and repaints half of it, once per second
-    for an elapsed time. Qt ignores such requests from hidden widgets, so the label is briefly marked as hidden.
+    `QLabel.setText` always requests a relayout, which propagates to the window and repaints half of it. For a label
+    that shows an elapsed time, this would happen every second. Qt ignores such requests from hidden widgets, so the
+    label is briefly marked as hidden.
     """
     if label.wordWrap() or label.isHidden():
         label.setText(text)
@@ -242,7 +243,10 @@ def show_tip(widget: QWidget, text: str) -> None:
 
 
 def _update_elision_tip(widget: QWidget, before: str, line: str) -> str:
-    """Set the tooltip to `line` unless the widget has a custom tooltip. Return `before` for the next call."""
+    """Set the tooltip to `line`, unless the widget has a custom tooltip.
+
+    `before` is the previous call's return value. A tooltip that differs from it was set elsewhere and counts as custom.
+    """
     if widget.toolTip() != before:
         return ""
     show_tip(widget, line)

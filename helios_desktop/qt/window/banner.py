@@ -223,7 +223,10 @@ class Banner(QFrame):
             self._show(Health.HEALTHY, "", message, self.open_file, self.dismiss)
 
     def _find_problem(self) -> ConnectionProblem | None:
-        """Return the most severe connection problem, unless the header already shows it."""
+        """Return the most severe connection problem.
+
+        Return None if there is no problem, or if the header already shows it.
+        """
         view = self._view
         if view.live is None:
             return None
@@ -258,7 +261,10 @@ class Banner(QFrame):
         return self._warn_of_other_cluster(monitor) or self._ask_for_gateways(monitor) or self._offer_to_drop(monitor)
 
     def _warn_of_other_cluster(self, monitor: Monitor) -> bool:
-        """Warn if this may be a different cluster and offer to save it separately. Return True if shown."""
+        """Warn that the addresses may now lead to a different cluster, and offer to save it as a new cluster.
+
+        Return whether the warning is shown.
+        """
         identity_warning = monitor.identity_warning
         if identity_warning is None or identity_warning in self._dismissed_identity_warnings:
             return False
@@ -295,12 +301,14 @@ class Banner(QFrame):
         if not guesses or (can_dismiss and self._dismissed_guesses.issuperset(guesses.items())):
             return False
 
-        # The input is obsolete once it has been added, and must not carry over to another cluster.
+        # Clear the field when the configured addresses change: either its text has been added, or another cluster is
+        # now displayed.
         if monitor.config.addresses != self._known_gateways:
             self._known_gateways = monitor.config.addresses
             self.addresses.reset()
 
-        # A server must not be able to swap an address just before the user clicks Add.
+        # The suggestions come from server data. Freeze them while the cursor is over the banner, so that a server
+        # cannot swap an address just before the user clicks Add.
         is_click_imminent = self.add.isVisible() and self.underMouse()
         if not (is_click_imminent and self.addresses.text()):
             self.addresses.suggest(filter(None, guesses.values()))

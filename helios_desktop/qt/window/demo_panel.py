@@ -100,7 +100,10 @@ class DemoPanel(QWidget):
         self._build()
 
     def _follow_source(self) -> None:
-        """Refresh the panel after a source change. Fault tracking is reset only for a different demo cluster."""
+        """Refresh the panel after a source change.
+
+        If the source is a new demo cluster, also reset the speed and forget the active faults.
+        """
         if (demo := self._view.demo) is None:
             return
         if demo.url != self.address.text():

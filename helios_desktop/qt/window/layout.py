@@ -27,7 +27,10 @@ MIN_ROWS: Final = 3
 GOOD_ROWS: Final = 5
 WANTED_ROWS: Final = 10
 _ROWS_BELOW_LANES: Final = 4
-"""Timeline rows reserved when sizing the node lanes. The lanes may take up one of the `GOOD_ROWS`."""
+"""Number of timeline rows to leave space for when sizing the node lanes.
+
+This is one less than `GOOD_ROWS`, so the lanes may grow at the expense of one timeline row.
+"""
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
 _MAX_GRAPH_LIST_PX: Final = 560
@@ -137,7 +140,10 @@ def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
 
 
 def default_heights(available_px: int, wanted: int, dimensions: Dimensions) -> Heights:
-    """Fit up to `wanted` graphs into `default_graphs_px`. The first plot may shrink to make room for one more graph."""
+    """Return the number and height of the graphs that fit in the graph pane at its default size.
+
+    At most `wanted` graphs are shown. The first plot may shrink so that one more graph fits.
+    """
     total_px = default_graphs_px(available_px, dimensions)
     heights = fit_graphs(total_px, wanted)
     min_graphs = share_height(available_px, min(wanted, DEFAULT_GRAPH_COUNT + 1), dimensions).graphs

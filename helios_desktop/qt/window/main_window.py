@@ -209,7 +209,10 @@ class MainWindow(QMainWindow):
         self._connect_controller.log_in_now(config)
 
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
-        """Connect to a cluster's unapproved hosts and `new_addresses` if the user agrees. Does not block."""
+        """Ask the user to approve sending the cluster's stored secret to new hosts, then connect to them.
+
+        This covers the cluster's unapproved hosts and `new_addresses`. Does not block.
+        """
         self._connect_controller.request_approval(cluster, new_addresses)
 
     def follow_link(self, link: str) -> None:

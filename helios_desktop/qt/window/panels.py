@@ -218,7 +218,11 @@ class Panels(QWidget):
             page.add_action("Add a note…", commands["notes.bookmark"])
 
     def _show_connection(self) -> None:
-        """Open the node with the worst connection, falling back to the last unrecognized message, then the leader."""
+        """Open the side panel page that best explains the header's connection status.
+
+        This is the node with the worst connection. If all connections are healthy, it is the last unrecognized message,
+        or else the leader. While history is displayed, navigate back instead.
+        """
         view = self._view
         if not view.is_present:
             view.navigator.go_back()  # the button describes the live state
@@ -349,7 +353,10 @@ class Panels(QWidget):
         self.charts.set_heights(*graph_heights)
 
     def _place_graph_list(self) -> None:
-        """Offer additional graphs in a list if there is space and the server has metrics, otherwise in a menu."""
+        """Show either the list of additional graphs or the *More graphs* menu button.
+
+        The list is used if there is space for it and the server has custom metrics.
+        """
         width = self.window().width()
         selection = self.charts.selection
         is_off = off_since_ns(self._view.latest, Topic.CUSTOM_METRICS) is not None

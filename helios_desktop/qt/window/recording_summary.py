@@ -33,7 +33,10 @@ class Peak(NamedTuple):
 
 
 def peak_of(graph: GraphRow) -> Peak:
-    """Return the highest value of any line in the graph's time range, or an empty `Peak` if it is missing or 0."""
+    """Return the highest value of any line in the graph's time range.
+
+    Return an empty `Peak` if the graph has no data or the highest value is 0.
+    """
     rows = (row for row in graph.legend_rows(None) if not row.line.is_total)  # totals predate the recording
     row = max(rows, key=lambda row: row.peak or 0, default=None)
     if row is None or not row.peak:

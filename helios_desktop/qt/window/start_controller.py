@@ -122,7 +122,10 @@ class StartController:
             self._example.cleanup()
 
     def _change(self, change: Callable[[], Awaitable[None]]) -> None:
-        """Run a saved cluster operation in the background, as the keyring can be slow, and show the result or error."""
+        """Apply a change to the saved clusters, then refresh the list and show any error.
+
+        The change runs in the background, because the keyring can be slow.
+        """
 
         async def run() -> None:
             try:

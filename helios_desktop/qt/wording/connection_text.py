@@ -59,7 +59,7 @@ class ConnectionText(Struct, frozen=True, gc=False):
 
     Attributes:
         level: The severity of the worst connection's state.
-        text: The worst connection's status text, such as `LiveView`.
+        text: The worst connection's status text, such as `Live`.
         worst: The worst connection, or None if there are no connections.
         live: The number of connections that are live without a problem.
         total: The number of `ClusterState.active_observers`.
@@ -98,8 +98,8 @@ def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
     """Return the severity and status text, such as `Connecting`, of a connection at `now_ns`."""
     match observer.connection.phase:
         case Phase.IDLE:
-            # Connections never report this phase. It is the placeholder when a checkpoint from another version has
-            # none.
+            # Connections never report this phase. It is the default value, which is also used if a checkpoint written
+            # by another version contains no phase.
             return Health.UNKNOWN, "Connecting" if observer.connection.changed is None else "Connection unknown"
         case Phase.CLOSED:
             return Health.UNKNOWN, "Disconnected"
@@ -133,7 +133,8 @@ def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
         case Phase.LIVE if observer.is_late:
             return Cause.SLOW_LINK
         case Phase.LIVE:
-            # The missing-status causes all imply that the gateway still answers pings.
+            # Every cause from `missing_status_cause` implies that the gateway still answers pings, so none applies to a
+            # gateway that is completely silent.
             if _is_unresponsive(observer, now_ns):
                 return Cause.NONE
             cause = missing_status_cause(observer, now_ns)
@@ -444,7 +445,8 @@ def warning_text(state: ClusterState, now_ns: int) -> str:
         error = observer.error
         if error is None or observer.node in lost_nodes:
             continue
-        # If the error was sent instead of a status, the next status starts a new steady period.
+        # An error that was sent instead of a status stops counting as recent when the next status arrives, because that
+        # status advances `steady_ns`.
         is_recent = error.at_ns > max(now_ns - 60 * NS, observer.freshness.steady_ns or 0)
         if is_recent or observer.has_error_for_status(now_ns):
             text = f"{observer_title(observer)} reported an error: {error.value.removesuffix('.')}."

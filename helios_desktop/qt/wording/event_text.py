@@ -35,7 +35,9 @@ def ongoing_colour(symbol: str, theme: Theme) -> QColor:
 
 
 def origin_text(event: Event, server: str) -> str:
-    """Describe how an event was inferred or confirmed, or return "" if it was only reported.
+    """Describe how an event was inferred or confirmed.
+
+    Return "" if a server reported the event and there is no further evidence.
 
     Args:
         event: The event with its evidence.
@@ -53,7 +55,7 @@ def origin_text(event: Event, server: str) -> str:
 def happened_text(event: Event, style: TimeStyle) -> str:
     """Describe when an inferred event happened, such as "It happened between … and …".
 
-    The result is "" for an event that a server reported, unless the event has an `after_ns`.
+    The result is "" for an event that a server reported, unless its earliest possible time (`after_ns`) is known.
     """
     if event.after_ns == event.at_ns:
         return f"It happened at {time_text(event.at_ns, style, digits=3, with_zone=True)}."

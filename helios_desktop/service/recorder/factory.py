@@ -51,7 +51,8 @@ def workload_of(clusters: Mapping[str, ObservedCluster], overload: OverloadContr
     """
     health = RecorderHealth(clusters, overload)
     first = next(iter(clusters.values()))
-    # Use the active settings: a webhook that has not been loaded yet must not satisfy the dead man's switch.
+    # Use the loaded settings, not the file. Otherwise heartbeats could report success before a newly configured webhook
+    # is in use.
     heartbeats = partial(send_heartbeats, lambda: first.alert_settings.heartbeat, health.is_ready)
     return Workload(
         clusters, health, (heartbeats, overload.run), lambda: reload_alert_settings(clusters.values(), SettingsFile())

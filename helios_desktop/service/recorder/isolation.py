@@ -7,7 +7,10 @@ from typing import Final
 from helios_desktop.core.system.dns import isolate_lookups
 
 MAX_THREADS: Final = 64
-"""Thread pool size for file I/O. A few long history requests would exhaust asyncio's default (6 on two cores)."""
+"""Thread pool size for file I/O.
+
+asyncio's default pool has only six threads on two cores, so a few long history requests would exhaust it.
+"""
 
 
 def isolate_blocking_calls(loop: asyncio.AbstractEventLoop) -> None:

@@ -208,7 +208,10 @@ class ObservedCluster:
             self._follow(monitor)
 
         def on_failure(error: Exception, pause_s: float) -> None:
-            """Swap in an idle monitor that reports the error. It keeps ticking so that an alert fires."""
+            """Replace the failed monitor with a placeholder that only reports the error.
+
+            The placeholder keeps ticking, so that an alert about the failure can fire.
+            """
             nonlocal idle_task
             idle = Monitor(self._config, now_ns=time.time_ns)
             idle.cut_off(self._config.name, internal_error(error, idle.now_ns(), pause_s))
@@ -255,7 +258,11 @@ class ObservedCluster:
         return self._members
 
     def main_node(self) -> str:
-        """Return the default node: the leader if reporting, else any reporting node, else any member, else ""."""
+        """Return the default node for clients that do not request a specific node.
+
+        This is the leader if it is reporting its status. Otherwise, reporting members are preferred over other members.
+        Returns "" if no members are known.
+        """
         leader = self._state.health.leader
         if leader is not None and leader in self._running:
             return leader

@@ -13,22 +13,31 @@ from helios_desktop.core.sources.poll_rate import MAX_LEVEL, STABLE_LEVELS, Thro
 _PERIOD_S: Final = 0.13
 """Sampling interval. Deliberately not a divisor of 1 s, to avoid aliasing with the poll schedule."""
 _SAMPLES: Final = 20
-"""Number of samples per decision. A majority must be late, so a single pause is ignored."""
+"""Number of event loop lag samples per throttle adjustment.
+
+Polling is throttled only if most of the samples show lag, so a single pause is ignored.
+"""
 _LATE_S: Final = 0.05
-"""Event loop lag that counts as overload. Each response incurs it several times, making members appear slow."""
+"""Event loop lag above which the recorder is considered overloaded.
+
+Handling a response takes several loop iterations, so the lag adds up and makes cluster members appear slow.
+"""
 _VERY_LATE_S: Final = 0.5
 _STEP: Final = 0.25
 """Throttle level increment. One step changes the poll rate by about a sixth."""
 _HEADROOM_CPU_SHARE: Final = 0.7
-"""CPU usage, as a fraction of one core, below which there is headroom to lower the throttle by two steps.
+"""CPU usage, as a fraction of one core, below which throttling can be reduced without waiting.
 
-Two steps are taken before the first has any effect.
+The value leaves headroom for two throttle steps, because the second is taken before the first has any effect.
 """
 _STEP_DOWN_S: Final = 5.0
 _FIRST_HOLD_S: Final = 10.0
 _MAX_HOLD_S: Final = 640.0
 _RELAPSE_S: Final = 60.0
-"""Time after lowering the throttle during which renewed lag quadruples the backoff before the next attempt."""
+"""Period after reducing the throttle in which renewed lag means that the reduction has failed.
+
+Each failure quadruples the delay before the next reduction.
+"""
 _ADVICE: Final = "Give it a core of its own, or divide the clusters among more recorders."
 SLOWED: Final = (
     f"The recorder is overloaded, so it polls stable etcd clusters less often, down to every {MAX_SLOWDOWN} s, "
@@ -114,7 +123,7 @@ class OverloadController:
         if level and (is_quick or self._now_s >= self._held_until_s):
             self.throttle.level -= 2 * _STEP if is_quick and level > STABLE_LEVELS else _STEP
             self._lowered_s = self._now_s
-            # Unhealthy clusters are usually few, so restore their poll rate without delay.
+            # The top levels throttle unhealthy clusters. Those are usually few, so step down without delay.
             self._held_until_s = self._now_s + (0 if level > STABLE_LEVELS else _STEP_DOWN_S)
-        # The final step may also fail, so report the problem until that step has held.
+        # Lag may return after the final step, so keep reporting the problem for a while.
         self.problem = SLOWED if level or self._now_s - self._lowered_s < _FIRST_HOLD_S else ""

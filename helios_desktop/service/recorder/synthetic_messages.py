@@ -23,7 +23,10 @@ class LeaderStateChange(StateChange, frozen=True, gc=False):
 def leader_change(
     before: ClusterState, was_running: Collection[str], after: ClusterState, running: Collection[str]
 ) -> LeaderStateChange | None:
-    """Return a `state_change` for a newly elected leader, else for a lost leader, or None if neither applies.
+    """Return a `state_change` body that describes the leadership change between two cluster states.
+
+    The body describes the newly elected leader, or the previous leader if there is no successor. Returns None if
+    leadership has not changed.
 
     Args:
         before: The previous state.

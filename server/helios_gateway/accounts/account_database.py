@@ -273,7 +273,7 @@ class AccountDatabase:
             path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             # SQLite applies the same permissions to its auxiliary files.
             with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600), "rb") as file:
-                give_to_owner_of(path.parent, file.fileno())  # root adds accounts for the user that runs the gateway
+                give_to_owner_of(path.parent, file.fileno())  # the gateway's user needs access
         except FileExistsError:
             return
         except OSError as error:

@@ -31,7 +31,10 @@ _ALGORITHM: Final = "HS256"
 _NAME: Final = "helios-gateway"
 _MAX_TOKEN_LENGTH: Final = 2048
 _KEEP_EXPIRED_S: Final = 60.0
-"""Retention period for expired sessions, so that open sockets can report that the token has expired."""
+"""Retention period for expired sessions.
+
+An unknown session counts as revoked, so removing a session immediately would close its sockets with the wrong reason.
+"""
 _log = logging.getLogger(__name__)
 RevocationListener = Callable[[Collection[str]], None]
 """Callback that receives the IDs (`sid`) of revoked sessions."""

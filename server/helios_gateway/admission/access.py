@@ -163,7 +163,10 @@ class AccessPolicy:
         )
 
     def has_allowed_host(self, request: web.Request) -> bool:
-        """Return whether the Host header is allowed. In a DNS rebinding attack, it names the attacker's site."""
+        """Return whether the Host header names a loopback or explicitly allowed host.
+
+        This blocks DNS rebinding attacks, in which the header contains the attacker's domain.
+        """
         host = _host_of(f"//{request.headers.get(hdrs.HOST, '')}")
         return is_loopback(host) or host in map(str.lower, self.rules.allowed_hosts)
 

@@ -24,7 +24,7 @@ def is_loopback(host: str) -> bool:
 def rate_key(host: str) -> str:
     """Return the rate limit key for an address: the IPv4 address itself, or the /64 network for IPv6.
 
-    A single household usually controls an entire /64.
+    A single household usually controls an entire /64, so it could evade a per-address limit by switching addresses.
 
     `host` is an IP address without a port or brackets; any other text is returned unchanged. An IPv6 key looks like
     `2001:db8::/64`.

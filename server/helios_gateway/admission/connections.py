@@ -36,11 +36,14 @@ _ACCEPT_RETRY_S: Final = 0.5
 _log = logging.getLogger(__name__)
 _BACKLOG: Final = 1024
 _EVICTION_GRACE_S = 0.25
-"""Grace period for a new connection to authenticate, so rapidly reconnecting attackers cannot evict every login."""
-_MAX_GRACE_CONNECTIONS: Final = 4
-"""Maximum number of unauthenticated connections for an address to qualify for the grace period.
+"""Grace period during which a new connection is not evicted.
 
-The limit prevents a single address from delaying other clients.
+Without it, an attacker who reconnects rapidly could evict every client before the client has authenticated.
+"""
+_MAX_GRACE_CONNECTIONS: Final = 4
+"""Maximum number of unauthenticated connections that an address may hold and still get the eviction grace period.
+
+When the gateway is full, new clients wait for a grace period to end, so one address could otherwise delay everyone.
 """
 _CAPACITY_POLL_S: Final = 0.01
 
@@ -122,7 +125,7 @@ class Connections:
         if self._slots.peer_count(address) < self.limits.connections_per_address:
             return None
 
-        # A user may share the address with an attacker, for example behind NAT.
+        # Prefer eviction to rejection, because a user may share the address with an attacker, for example behind NAT.
         candidate = self._slots.oldest_evictable(address)
         if candidate is not None and not self._is_new(candidate):
             self._evict(candidate)
@@ -423,7 +426,10 @@ def _listen(host: str, port: int) -> socket.socket:
 
 
 def _stop_listening(listener: socket.socket) -> None:
-    """Close the listener. On Linux, that frees the port even if a forked process has inherited the socket."""
+    """Shut down and close a listening socket.
+
+    On Linux, the shutdown frees the port even if a forked process has inherited the socket.
+    """
     with listener, suppress(OSError):
         listener.shutdown(socket.SHUT_RDWR)
 

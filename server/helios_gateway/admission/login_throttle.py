@@ -18,11 +18,21 @@ from helios_gateway.admission.rejection_log import RejectionLog
 from helios_protocol.endpoints import LoginResponse
 
 _MAX_CONCURRENT_LOGINS: Final = 2
-"""Maximum concurrent logins per queue. Matches the hashing thread count, so queued attempts see earlier failures."""
+"""Maximum number of concurrent logins per queue.
+
+This matches the number of hashing threads. Further attempts wait in the queue, so that the failures of earlier attempts
+can still throttle them.
+"""
 _MAX_GUESSING_ADDRESSES: Final = 20
-"""Number of new addresses that may exhaust their free attempts on a user before all new addresses are throttled."""
+"""Size of a user's budget for failed logins from new addresses, as a multiple of `Limits.login_free`.
+
+Once the budget is exhausted, that user's logins are throttled for all new addresses.
+"""
 _SUSPECT_S: Final = 86_400.0
-"""Time after a failed login during which an address cannot use the reserved attempts."""
+"""Time for which an address is considered suspect after a failed login.
+
+A suspect address cannot use the half of a user's failure budget that is reserved for addresses without failures.
+"""
 _KNOWN_ADDRESS_RELOAD_S: Final = 1.0
 
 

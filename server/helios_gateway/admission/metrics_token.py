@@ -11,7 +11,10 @@ from helios_system.compat import IS_WINDOWS
 from helios_system.root_safety import open_secret
 
 CREDENTIAL: Final = "metrics-token"
-"""Name of the systemd credential. `metrics.token` would clash with the credential for a cluster with ID `metrics`."""
+"""Name of the systemd credential that contains the metrics token.
+
+It uses a hyphen because `metrics.token` would clash with the credential of a cluster whose ID is `metrics`.
+"""
 _TOKEN: Final = re.compile(rb"[!-~]{32,256}")
 _MAX_BYTES: Final = 1024
 

@@ -10,7 +10,10 @@ from typing import Final, Generic, TypeVar
 
 K = TypeVar("K", bound=Hashable)
 _ROUNDING_ERROR: Final = 1e-3
-"""Tolerance that exceeds the floating-point error of a Unix timestamp. Errors do not accumulate."""
+"""Amount, in requests, by which a bucket may exceed its burst.
+
+This absorbs the floating-point error of Unix timestamps. The error does not accumulate across requests.
+"""
 
 
 @dataclass(frozen=True, slots=True)

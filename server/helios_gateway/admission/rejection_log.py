@@ -68,7 +68,10 @@ class RejectionLog:
         self._log_throttled(f"login {reason}", client_label, message)
 
     def log_wrong_login(self, client_label: str) -> None:
-        """Log a login with wrong credentials from the address `client_label`. `AuthService` counts it."""
+        """Log a login with wrong credentials from the address `client_label`.
+
+        No metric is incremented, because `AuthService` already counts failed logins.
+        """
         self._log_throttled(
             "login wrong", client_label, "a login was refused: wrong username or password, or account disabled"
         )

@@ -61,9 +61,12 @@ class SlotTable:
         return min(self._evictable_by_address.get(address, ()), key=attrgetter("since_s"), default=None)
 
     def eviction_candidate(self, has_grace: Callable[[Slot], bool]) -> Slot | None:
-        """Return the oldest evictable slot among the addresses holding the most, preferring idle slots.
+        """Select the next slot to evict, skipping slots for which `has_grace` returns True.
 
-        If `has_grace` exempts all their slots, return any address's oldest idle slot without grace, or else None.
+        The slot is taken from the addresses with the most evictable slots, preferring idle slots and then older slots.
+        If all of those slots are skipped, the oldest idle slot of any address is selected.
+
+        Returns None if no slot qualifies.
         """
         groups = self._evictable_by_address.values()
         max_count = max(map(len, groups), default=0)

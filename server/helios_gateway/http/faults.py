@@ -46,7 +46,7 @@ def add_fault_route(router: web.UrlDispatcher, cluster: SimulatedCluster, access
 
 
 def _fault_error(field: str, reason: str) -> web.Response:
-    # The reason may quote the request.
+    # Truncate the reason, because it may quote the request.
     text = reason if len(reason) <= _MAX_ERROR_LENGTH else reason[: _MAX_ERROR_LENGTH - 1] + "…"
     return http_protocol.json({"ok": False, "field": field, "error": text}, status=400)
 

@@ -19,7 +19,10 @@ HEALTH_PATH: Final = "/healthz"
 READY_PATH: Final = "/readyz"
 METRICS_PATH: Final = "/metrics"
 PROBE_PATHS: Final = frozenset({HEALTH_PATH, READY_PATH})
-"""Paths exempt from the Host check, since probes may use any host name. Details require monitoring access."""
+"""Health probe paths, which are exempt from the Host check because probes may use any host name.
+
+Their responses include details only for local clients and users with monitoring access.
+"""
 STALL_TIMEOUT_S: Final = 2.0
 """Time without a cluster tick after which the gateway is considered unhealthy."""
 

@@ -14,9 +14,9 @@ MAX_REQUESTS: Final = 64
 WAIT_S: Final = 45.0
 """Maximum wait in the queue. Shorter than the default 60 s timeout of reverse proxies."""
 TURN_S: Final = 10.0
-"""Maximum length of a turn, after which the next request starts concurrently."""
+"""Maximum time for which creating one file blocks the queue. After that, the next request starts concurrently."""
 _MAX_PER_CLUSTER: Final = 2
-"""Maximum number of files created concurrently per cluster. If the disk hangs, each one blocks a thread."""
+"""Maximum number of files created concurrently per cluster, which limits the threads that a hung disk can block."""
 
 
 class QueueFullError(Exception):

@@ -37,7 +37,10 @@ REVOKE_PATH: Final = "/api/admin/revoke"
 FAULTS_PATH: Final = "/api/demo/faults"
 CLUSTERS_PATH: Final = "/api/clusters"
 _MAX_CHUNKS: Final = 256
-"""Maximum number of chunks in a request body. A one-byte chunk costs as much to parse as a large one."""
+"""Maximum number of chunks in a request body.
+
+A one-byte chunk costs as much to parse as a large chunk, so the size limit alone is not enough.
+"""
 T = TypeVar("T")
 _log = logging.getLogger(__name__)
 _TIME: Final = re.compile(r"[0-9]{1,19}", re.ASCII)

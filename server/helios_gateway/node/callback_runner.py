@@ -11,7 +11,11 @@ from typing import Any, Final
 from helios_system.timeouts import wait_at_most
 
 TIME_LIMIT_S: Final = 2.0
-"""Callback timeout. Allows for a request with a 1 s timeout, and is well below the status interval."""
+"""Timeout for a user callback.
+
+It is long enough for the callback to make a request with a 1 s timeout, and well below the interval between status
+messages.
+"""
 
 
 class CallbackRunner:

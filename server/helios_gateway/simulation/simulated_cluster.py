@@ -292,7 +292,7 @@ class SimulatedCluster:
                 self._clock.advance(self._simulation.now_s, self._now_ns())
                 self._publish(events)
                 seconds -= slice_s
-                # An hour takes seconds to compute, and the event loop must not block that long.
+                # Yield between slices, because simulating an hour would block the event loop for seconds.
                 await asyncio.sleep(0)
             self._add_clock_point()
 

@@ -36,7 +36,10 @@ def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
 
 
 def usual_pause_ns(evidence: Evidence) -> int:
-    """Return the longest recent pause between writes, ignoring idle periods, or 0 if there are too few samples."""
+    """Return the longest recent pause between writes.
+
+    Pauses longer than `MAX_GAP_NS` are ignored, because the cluster was idle. Return 0 if there are too few samples.
+    """
     gaps_ns = [took_ns for took_ns, _writes in _steps(evidence, evidence.state.writes.advances)]
     if len(gaps_ns) < 3:
         return 0
@@ -59,7 +62,8 @@ def _steps(evidence: Evidence, advances: Sequence[WriteProgress]) -> list[tuple[
 def is_commit_overdue(evidence: Evidence) -> bool:
     """Return whether the time since the last commit is unusually long for this cluster.
 
-    Only the most up-to-date member is considered, because a partitioned member's index stalls regardless.
+    Only the most up-to-date member is considered, because a partitioned member's index stalls even while the rest of
+    the cluster commits.
     """
     highest = evidence.state.writes.highest
     observers = evidence.valid_observers.values()

@@ -15,7 +15,10 @@ from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # heuristic: the 2 s metrics polling interval, plus a margin
 _LAST_COMMIT_NS: Final = 2 * NS
-"""Maximum apparent delay between a peer's response and the resulting commit, given whole-second contact times."""
+"""Maximum time by which a commit can appear to follow the peer response that enabled it.
+
+The value allows for contact times being reported in whole seconds.
+"""
 _FIRST_SYNC_NS: Final = 60 * NS
 """Grace period before an empty new member counts as partitioned, allowing for a snapshot transfer."""
 _SAME_START_NS: Final = 60 * NS  # heuristic: uptimes may be delayed or rounded
@@ -98,7 +101,11 @@ class Evidence:
         self._missing_links = {node: self._count_missing_links(node) for node in self.measured}
 
     def scale_duration(self, duration_ns: int) -> int:
-        """Scale a duration by the polling slowdown factor, so that it covers the usual number of reports."""
+        """Scale a duration to the current polling rate.
+
+        If polling has been slowed down, the duration grows by the same factor, so that it still covers the usual number
+        of reports.
+        """
         return duration_ns * self.capabilities.slowdown
 
     @property

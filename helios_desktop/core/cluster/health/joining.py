@@ -33,7 +33,7 @@ def is_waiting_to_join(state: ClusterState, observer: ObserverState) -> bool:
 
 
 def admit_new_members(before: ClusterState, after: ClusterState) -> ClusterState:
-    """Return `after` with newly added members' pre-join reports discarded.
+    """Return `after` without the reports that newly added members sent before they joined.
 
     Otherwise, a rebuilt node would be compared with its old data, and waiting to join would look like a partition.
     """

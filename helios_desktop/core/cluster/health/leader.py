@@ -153,7 +153,8 @@ def _term(observer: ObserverState) -> int:
 def _count_later(term: int, evidence: Evidence) -> int:
     """Count the voters that have moved past `term`, and will therefore never follow its leader again.
 
-    Without peer reports, stale voters count too: nothing else would disprove that leader once they go silent.
+    If the servers do not report on their peers, voters with stale reports count too, because their last term is the
+    only evidence that the leader of `term` has been deposed.
     """
     observers = evidence.valid_observers if evidence.has_peer_reports else evidence.observers
     terms = (_term(observer) for node, observer in observers.items() if node in evidence.voters)
@@ -161,7 +162,10 @@ def _count_later(term: int, evidence: Evidence) -> int:
 
 
 def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
-    """Return whether another member has been leader in a later term, which the old leader may never find out."""
+    """Return whether another member has been leader in a term later than `term`.
+
+    The old leader, `node`, may never find out, and so may keep claiming leadership.
+    """
     last = evidence.last_leadership
     if last is None or last.leader == node:
         return False
@@ -170,7 +174,10 @@ def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
 
 
 def _find_named_leader(evidence: Evidence) -> Leadership | None:
-    """Return the leader reported by followers, unless that member denies being leader or may be down."""
+    """Return the leader that the followers name in their statuses.
+
+    Return None if they name no leader, or if the named member denies being leader or may be down.
+    """
     leadership: Leadership | None = None
     for node, observer in evidence.valid_observers.items():
         status = evidence.status(node)
@@ -224,7 +231,10 @@ def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str
 
 
 def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidence) -> bool:
-    """Return whether a leader that followers reported at `reported_ns` is plausible without a claim of its own."""
+    """Return whether a member that followers named as leader at `reported_ns` may really be the leader.
+
+    This check applies when the member has made no credible leadership claim itself.
+    """
     if leader not in evidence.voters:
         return False
 

@@ -20,7 +20,10 @@ from helios_desktop.core.model.observation import Cause, Observation, Phase
 from helios_protocol.timestamps import NS, EpochNs
 
 _PEERS_REPORT_NS: Final = 8 * NS
-"""Maximum delay before peers report their contact with a member. Counting etcd's links takes 6 to 8 s."""
+"""Maximum delay before peers report their contact with a member.
+
+With etcd, it takes 6 to 8 s to count a member's peer links.
+"""
 _CONTACT_AGE_NS: Final = 2 * NS
 """Maximum age of contact data when it is reported: one metrics polling interval."""
 _REPLACED_WITHIN: Final = 3
@@ -80,7 +83,8 @@ class MemberFacts:
     def earliest_loss_ns(self) -> int:
         """Lower bound on the member's failure time.
 
-        This is one peer report before it was last considered reachable, but never before it was added.
+        Peers report a failure with a delay, so the bound is the last time that the member was considered reachable,
+        minus that delay. It is never earlier than the time at which the member was added.
         """
         evidence = self.evidence
         reachable_ns = _reachable_until_ns(self.node, evidence) - evidence.scale_duration(
@@ -91,7 +95,10 @@ class MemberFacts:
 
     @property
     def seems_to_hang(self) -> bool:
-        """Whether link metrics show no partition, so a non-participating member must be hung (usually on disk I/O)."""
+        """Whether the member, if it is not participating, is likely to be hung rather than partitioned.
+
+        That is the case if link metrics are available and show no partition. The usual cause of a hang is disk I/O.
+        """
         return self.evidence.capabilities.reports_measurements and not self.evidence.is_cut_off(self.node)
 
     @property
@@ -128,7 +135,11 @@ class MemberFacts:
 
     @property
     def has_several_followers(self) -> bool:
-        """Whether at least two members report as followers. With only one, either end of the link may be at fault."""
+        """Whether at least two members report as followers.
+
+        If the leader gets no responses from several followers, the fault is on its side. With only one follower, either
+        end of the link may be at fault.
+        """
         return sum(observer.report.has_role(Role.FOLLOWER) for observer in self.evidence.valid_observers.values()) >= 2
 
     @property
@@ -181,7 +192,7 @@ class MemberFacts:
 
     @property
     def isolated_since_ns(self) -> int:
-        """Time at which the member became a candidate or lost contact with its reporter, whichever came first."""
+        """Time at which the member became a candidate or stopped responding to `reporter`, whichever came first."""
         since_ns = _role_since_ns(self.report)
         if self.is_lost_by_reporter:
             since_ns = min(since_ns, self.contact_lost_ns)
@@ -234,7 +245,10 @@ class MemberFacts:
 
     @property
     def has_gateway_gone_first(self) -> bool:
-        """Whether the member's gateway was lost long before peer contact, so the member's failure time is unknown."""
+        """Whether the monitor lost the member's gateway long before the reporting peer lost the member.
+
+        If so, the time at which the member itself failed is unknown.
+        """
         if self.observer is None or self.observer.capabilities.is_own_process:
             return False
         return self.contact_lost_ns - self.last_seen_ns > _REPLACED_WITHIN * self.observer.valid_ns
@@ -414,7 +428,10 @@ class MemberFacts:
 
     @property
     def missing_link_report(self) -> Observation | None:
-        """A peer's metrics report if all measured peers lack a link to this monitored member, otherwise None."""
+        """Metrics report from a peer, showing that the link to this member is down.
+
+        None unless this member is monitored and every peer with current metrics lacks a link to it.
+        """
         if self.observer is None:
             return None
         reporter = _find_link_reporter(self.evidence)
@@ -493,7 +510,8 @@ def _reachable_until_ns(node: str, evidence: Evidence) -> int:
 def _has_missed_commits(observer: ObserverState, evidence: Evidence) -> bool:
     """Return whether the member remained a candidate with a stalled commit index while the others committed.
 
-    Without PreVote, a member that receives nothing deposes each leader before a report can show that leader.
+    Without PreVote, a member that can send but not receive keeps starting elections, and deposes each leader before a
+    report can show it. Commits are then the only evidence that the others had a leader.
     """
     unchanged = unchanged_statuses(observer.report.statuses, "commit_index")
     candidate_statuses = list(takewhile(lambda status: status.role is Role.CANDIDATE, unchanged))
@@ -569,7 +587,11 @@ def refusing_majority(evidence: Evidence) -> list[str]:
 
 
 def _find_link_reporter(evidence: Evidence) -> str | None:
-    """Return a measured member's ID if each one is missing enough links to account for all unmeasured members."""
+    """Return the ID of a member whose link count shows that the members without metrics are unreachable.
+
+    Every member with current metrics must be missing at least as many links as there are started members without
+    metrics. Otherwise, return None.
+    """
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())
     if measured and all(evidence.missing_links(node) >= absent for node in measured):

@@ -21,7 +21,10 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 KEPT_CHANGES_NS: Final = 600 * NS
-"""Retention time for member changes and for members dropped without a quorum, long enough for users to notice."""
+"""Retention time for member changes, chosen to be long enough for users to notice them.
+
+Members that were dropped from a member list without a quorum's consent also stay listed for this long.
+"""
 _MAX_CHANGES: Final = 200  # arbitrary limit on the state's size
 _CHANGES: Final = ("added", "removed")
 
@@ -164,7 +167,14 @@ def _differences(state: ClusterState, lists: _MemberLists) -> tuple[set[str], se
 def _confirm_removals(
     state: ClusterState, lists: _MemberLists, added: set[str], missing: set[str]
 ) -> tuple[ClusterState, set[str]]:
-    """Update the state's "dropped" markers, and return it with the missing members that count as removed."""
+    """Decide which of the members that are missing from a list count as removed.
+
+    If several members disappear at once without a quorum's agreement, they are first only marked as "dropped". If the
+    missing members have their own leader, the cluster has split, and none is removed.
+
+    Returns:
+        The state with updated "dropped" markers, and the IDs of the removed members.
+    """
     if lists.is_leader:
         changes = tuple(
             change for change in state.changes if change.kind != "dropped" or change.node not in lists.present
@@ -179,7 +189,11 @@ def _confirm_removals(
 
 
 def _seen_changes(lists: _MemberLists, added: set[str], removed: set[str]) -> list[PeerChange]:
-    """Return the changes visible in the observer's own lists. Other differences are applied silently as corrections."""
+    """Return the additions and removals to report as events.
+
+    Only changes visible between the observer's previous and current lists are reported. Other differences from the
+    known members are corrections, which are applied without an event.
+    """
     earlier = lists.earlier
     present = lists.present
     if earlier is None:
@@ -217,7 +231,14 @@ def _with_members(state: ClusterState, members: Members) -> ClusterState:
 
 
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
-    """Update member names, addresses and roles from a list. An etcd member has no name until it first starts."""
+    """Update the known members' names, addresses and learner flags from an observer's member list.
+
+    An etcd member has no name until it first starts, so its key can change. Its colour, role history, changes and open
+    incidents then move to the new name.
+
+    `is_current` means that `listed` is up to date, because it is the leader's list or has just changed. Otherwise, the
+    list only supplies missing addresses and the entries of members that have since started.
+    """
     by_member_id = {member.member_id: member for member in listed.values() if member.member_id}
     members = {}
     changes = state.changes
@@ -247,7 +268,11 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
 
 
 def _updated_member(old: ListedMember, new: ListedMember, *, is_current: bool) -> ListedMember:
-    """Merge two entries for the same member, preferring the started entry, and then `new` if `is_current` is set."""
+    """Merge two member list entries for the same member.
+
+    If only one entry shows the member as started, that entry is the newer and takes precedence. Otherwise, `new` takes
+    precedence only if `is_current` indicates that its list is up to date.
+    """
     is_newer = is_current if new.is_started == old.is_started else new.is_started
     if not is_newer:
         return replace(old, address=old.address or new.address)
@@ -288,7 +313,11 @@ def _is_agreed(state: ClusterState, listed: Members) -> bool:
 
 
 def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]:
-    """Mark members as dropped, and return the new state and the members whose retention time has expired."""
+    """Record that `nodes` were dropped from a member list without a quorum's consent.
+
+    Returns:
+        The new state, and the nodes that were dropped more than `KEPT_CHANGES_NS` ago and now count as removed.
+    """
     dropped_ns = {change.node: change.at_ns for change in state.changes if change.kind == "dropped"}
     for node in sorted(nodes - dropped_ns.keys()):
         state = with_change(state, MemberChange("dropped", node, state.now_ns, state.now_ns))

@@ -11,11 +11,21 @@ from helios_desktop.core.cluster.state import MAX_SPANS, STALE_AFTER_NS, Cluster
 from helios_protocol.timestamps import NS, EpochNs
 
 _LATE_NS: Final = NS + NS // 8
-"""Tick interval that indicates a stall: the normal second, plus the smallest delay ever attributed to a member."""
+"""Interval between ticks above which the monitor counts as stalled.
+
+Ticks are normally one second apart. The margin is the smallest delay that is ever attributed to a member, so a shorter
+stall cannot be mistaken for a slow member.
+"""
 _ASLEEP_NS: Final = 3 * NS
-"""Tick interval that indicates a suspend. An etcd status can arrive and expire within such a gap."""
+"""Interval between ticks above which the monitor counts as having been suspended.
+
+In a longer gap, an etcd status could arrive and expire before any tick evaluated it.
+"""
 _NAP_NS: Final = 30 * NS
-"""Longest suspend after which earlier findings still count as new: three times the timer delay under App Nap."""
+"""Longest suspension of the monitor after which earlier findings still count as new.
+
+macOS App Nap delays timers, which looks like a short suspension. The value is three times that delay.
+"""
 
 
 def track_stalls(state: ClusterState, now_ns: EpochNs, *, is_tick: bool) -> ClusterState:
@@ -60,7 +70,10 @@ def has_slept(state: ClusterState, since_ns: EpochNs) -> bool:
 
 
 def awake_since_ns(state: ClusterState) -> EpochNs:
-    """Return the time at which the monitor last woke from sleep, or the current time if no tick has followed yet."""
+    """Return the time at which the monitor last woke from sleep, or 0 if it has never slept.
+
+    A sleep is only recorded at the next tick, so the current time is returned until that tick arrives.
+    """
     if state.last_tick is not None and state.now_ns - state.last_tick.received_ns > _ASLEEP_NS:
         return state.now_ns
     return 0 if state.last_sleep is None else state.last_sleep.until_ns or 0

@@ -15,7 +15,10 @@ from helios_protocol.messages import Stats
 SAME_PERIOD_NS: Final = 500_000_000
 """Maximum interval between statuses that are treated as simultaneous: half a polling period."""
 _UPTIME_DUE_NS: Final = 20_000_000_000
-"""Age at which an uptime report is overdue: two 10 s periods, since a reconnect restarts the gateway's timer."""
+"""Age at which an uptime report is overdue.
+
+A gateway sends the uptime every 10 s, but a reconnect restarts its timer, so two periods are allowed.
+"""
 
 
 def collect_nodes(

@@ -42,7 +42,10 @@ from helios_protocol.timestamps import NS
 _REGULAR_WRITES: Final = 3
 """Minimum number of writes within `MAX_GAP_NS` for a cluster to count as active. Idle clusters have one or two."""
 _MAX_UNSEEN_NS: Final = 60 * NS
-"""Maximum gap between the writes before and after an election for them to be used as its bounds (a heuristic)."""
+"""Maximum gap between writes in two different terms for an election outage to be inferred between them.
+
+The value is a heuristic.
+"""
 
 
 class _OutageFacts:
@@ -102,7 +105,10 @@ class _OutageFacts:
 
     @property
     def not_before_ns(self) -> int:
-        """Earliest possible start of a new outage: the last evidence of working writes or of a prior outage, or 0."""
+        """Earliest possible start of a new outage, or 0 if unknown.
+
+        An outage cannot start before writes were last known to work, or while the previous outage was still ongoing.
+        """
         proofs_ns = []
         if self.old_advances:
             proofs_ns.append(self.old_advances[-1].after_ns)
@@ -115,7 +121,10 @@ class _OutageFacts:
 
     @property
     def down_until_ns(self) -> int:
-        """Time up to which writes are confirmed to be down, given by the oldest status needed to confirm it."""
+        """Time up to which writes are confirmed to be down.
+
+        The confirmation may rely on several members' statuses, so it holds only up to the oldest of them.
+        """
         statuses = filter(None, map(self.evidence.status, self.verdict.blocked or self.evidence.valid_observers))
         until_ns = min((status.after_ns for status in statuses), default=0)
         return max(until_ns, self._leaderless_until_ns) if self.leadership.exists is False else until_ns
@@ -174,7 +183,11 @@ def update_outages(
 
 
 def _begin(facts: _OutageFacts) -> Outage:
-    """Create an outage that starts at a busy cluster's last write, or after writes were last known to work."""
+    """Create an outage and estimate its start time.
+
+    In a busy cluster, the outage starts at the last write. Otherwise, it starts at some point between now and the last
+    time that writes were known to work.
+    """
     if facts.verdict.is_probably_stopped and not facts.new_term:
         return _begin_with_silence(facts)
     if _begins_with_last_write(facts):
@@ -229,7 +242,8 @@ def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
 def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether writes resumed during a period without data.
 
-    This does not apply to refused writes, because a full database still accepts deletions.
+    Always False if the outage consists of refused writes. A full database still accepts deletions, so progress does not
+    show that it has recovered.
     """
     has_written = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
     return has_written and not outage.is_refused
@@ -335,7 +349,11 @@ def _is_begin_seen(facts: _OutageFacts) -> bool:
 
 
 def _has_late_write(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether a late write from the old leader was observed before the election had any confirmed duration."""
+    """Return whether a write was observed after the assumed start of a leaderless outage.
+
+    This applies only while the outage has no confirmed duration. The write is then attributed to the old leader, so the
+    outage may have started later than assumed.
+    """
     is_undated = outage.is_leaderless and not outage.shortest_ns
     return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
 
@@ -386,9 +404,10 @@ def _was_quiet(outage: Outage, facts: _OutageFacts) -> bool:
 
 
 def _is_backlog_stuck(outage: Outage, facts: _OutageFacts) -> bool:
-    """Return whether there was an apply backlog and no member has since applied more than the blocking entry.
+    """Return whether the outage's backlog of unapplied entries is still stuck.
 
-    That happens in an overloaded etcd, where one slow request holds up all others.
+    In an overloaded etcd, one slow request holds up all others. Applying just that entry is not a recovery, so the
+    backlog counts as stuck until some member has applied more than one entry.
     """
 
     def applied_by(node: str, at_ns: int) -> int:

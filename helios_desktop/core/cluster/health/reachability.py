@@ -64,9 +64,10 @@ def _is_unreported(member: MemberHealth, evidence: Evidence) -> bool:
 
 
 def _is_too_early(lost: MemberHealth, member: MemberHealth, evidence: Evidence) -> bool:
-    """Return whether a recent loss should override the current assessment.
+    """Return whether it is too early to accept that a recently lost member has recovered.
 
-    A new leader takes a moment to notice that a peer is missing.
+    A new leader takes a moment to notice that a peer is missing, so the member may briefly appear not to be lost.
+    `lost` is the member's previous health, and `member` is its current assessment.
     """
     if evidence.now_ns - _checked_ns(lost) > evidence.cut_off_ns + NS:
         return False

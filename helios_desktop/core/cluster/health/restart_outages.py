@@ -113,7 +113,10 @@ def _without_quorum(evidence: Evidence, downtimes: Sequence[_Downtime]) -> _Down
 
 
 def _may_have_written(evidence: Evidence, downtime: _Downtime) -> bool:
-    """Return whether a write was observed during the downtime, or the write history is too short to tell."""
+    """Return whether the cluster may have processed a write during the downtime.
+
+    That is the case if a write was observed, or if the write history does not go back far enough to tell.
+    """
     # A member may have kept running after its last report if its gateway went down first.
     advances = evidence.state.writes.advances
     has_written = any(

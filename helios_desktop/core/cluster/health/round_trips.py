@@ -61,7 +61,10 @@ class Interval(NamedTuple):
 
     @property
     def delay_ns(self) -> int:
-        """Time for `typical_ms` to reflect a latency change, which takes 50 of the 100 requests in its window."""
+        """Time that `typical_ms` takes to reflect a latency change.
+
+        The value covers the last 100 requests, so it changes only after half of them have been replaced.
+        """
         return min(_MAX_DELAY_NS, _HALF_OF_SAMPLES * (self.at_ns - self.since_ns) // max(1, self.answered))
 
 
@@ -99,7 +102,10 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
 
 
 def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
-    """Yield the end times of the peer's absences. Earlier request failures are not attributed to the link."""
+    """Yield the times at which the peer joined, restarted or resumed reporting.
+
+    Earlier requests may have failed because the peer was absent, so their failures are not attributed to the link.
+    """
     yield from (change.at_ns for change in evidence.state.changes if change.node == peer)
     if peer in evidence.valid_observers:
         yield evidence.valid_observers[peer].freshness.steady_ns or 0
@@ -121,7 +127,9 @@ def _interval(old: RequestCounts, new: RequestCounts, latest_report: Observation
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
-    """Return the trailing slow intervals if two or more span `MIN_DURATION_NS`, otherwise an empty sequence.
+    """Return the link's current streak of slow intervals.
+
+    The result is empty unless the streak has at least two intervals and lasts at least `MIN_DURATION_NS`.
 
     Args:
         intervals: The intervals of one follower from `find_intervals`, oldest first.

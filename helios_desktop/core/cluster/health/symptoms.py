@@ -192,7 +192,10 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 
 
 def stuck_since_ns(evidence: Evidence, node: str) -> int:
-    """Return the time of the oldest retained status with the current commit index, or 1 if there is no valid status."""
+    """Return the time since which the member's commit index has been unchanged.
+
+    The result goes back only as far as the retained statuses. It is 1 if the member has no valid status.
+    """
     statuses = statuses_of(evidence, node)
     return unchanged_statuses(statuses, "commit_index")[-1].at_ns if statuses else 1
 
@@ -262,7 +265,10 @@ def _has_lost_majority(evidence: Evidence, leader: str) -> bool:
 
 
 def _has_failed_elections(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
-    """Return whether a follower has gone through two elections, its own or a candidate's, without a commit."""
+    """Return whether a member has gone through two elections without a commit.
+
+    The candidate in those elections may be this member or another.
+    """
     unchanged = unchanged_statuses(statuses, "commit_index")
     if len({status.term for status in unchanged[:3] if status.leader is None}) < 3:
         return False

@@ -17,7 +17,10 @@ from helios_protocol.timestamps import NS
 
 _MAX_WITHDRAWN: Final = 100
 _RETURN_NS: Final = 12 * NS
-"""Time allowed for reconnecting to a recovered node, which may already be committing: two attempts, 5 s apart."""
+"""Time allowed for the monitor to reconnect to a recovered node: two attempts, 5 s apart.
+
+Until then, the node may be helping to commit entries while it still appears unresponsive.
+"""
 
 
 def withdraw_unconfirmed_outages(

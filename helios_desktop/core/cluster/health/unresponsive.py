@@ -13,7 +13,10 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_protocol.timestamps import NS
 
 _MARGIN_NS: Final = 5 * NS // 2
-"""Grace period for a reconnect, which happens within 2 s and rules out an expired token."""
+"""Grace period before a server that has stopped sending counts as unresponsive.
+
+The monitor tries to reconnect within 2 s, which shows whether the cause was just an expired token.
+"""
 
 
 def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:

@@ -32,7 +32,11 @@ from helios_protocol.timestamps import NS
 
 _MIN_IDLE_NS: Final = 5 * NS  # heuristic: shorter pauses are not worth reporting, even without a baseline
 _SUSPICIOUS_NS: Final = 600 * NS
-"""Period after regular writes stop in which "idle" requires evidence that none are pending (a round number)."""
+"""Period after regular writes stop during which the pause may be a stall.
+
+In this period, the cluster is reported as idle only if metrics show that no writes are pending. The value is an
+arbitrary round number.
+"""
 KEPT_ADVANCES: Final = 9  # heuristic: enough to estimate the usual gap between writes
 _LOSSY_FRACTION: Final = 0.5  # heuristic: a link is late if at least half of the requests fail
 _UNKNOWN: Final = "It is unknown whether writes work."
@@ -115,7 +119,11 @@ class _WriteFacts:
 
     @cached_property
     def failure_free_measurements(self) -> Mapping[str, Sequence[Measurement]]:
-        """Recent measurements by voter. Empty unless a quorum is measured, has a leader and has no failed writes."""
+        """Recent measurements by voter ID, provided that they show no failures.
+
+        Empty if any voter has failed writes, any member has no leader, or fewer than a quorum of voters have
+        measurements.
+        """
         evidence = self.evidence
         by_voter = {}
         for node in evidence.voters:
@@ -133,7 +141,7 @@ class _WriteFacts:
     def slow_syncers(self) -> tuple[str, ...]:
         """Voters with slow log syncs, or an empty tuple if a quorum can be formed without them.
 
-        Their statuses are delayed too, so syncs are the only evidence of progress.
+        A slow disk also delays a voter's statuses, so its log syncs are the only evidence that it is making progress.
         """
         slow = tuple(
             node
@@ -252,7 +260,10 @@ class _WriteFacts:
 
     @property
     def stalled_since(self) -> bool:
-        """Whether writes have stalled since the last one, and either the stall is recent or a leader is blocked."""
+        """Whether an ongoing outage started after the last write, so that the write is outdated as evidence.
+
+        The outage must be a recently confirmed stall, or a member that claims leadership must be blocked.
+        """
         evidence = self.evidence
         advances = self.history.advances
         outage = evidence.last_outage
@@ -325,7 +336,10 @@ class _WriteFacts:
 
     @property
     def sees_only_followers(self) -> bool:
-        """Whether the last write was in the latest term, reported only by followers that never name their leader."""
+        """Whether the last write was in the latest term, and only followers report from that term.
+
+        This applies only to servers whose followers never name their leader.
+        """
         observers = self.evidence.valid_observers.values()
         term = max(observer.report.latest_term or 0 for observer in observers)
         advances = self.history.advances
@@ -397,7 +411,10 @@ class _WriteFacts:
 
     @property
     def wrote_as_usual(self) -> bool:
-        """Whether the last write was within three typical pauses, which prevents flapping under infrequent writes."""
+        """Whether the time since the last write is at most three times the usual pause between writes.
+
+        The margin keeps the status from flapping between working and idle when writes are infrequent.
+        """
         return self.quiet_ns <= min(
             max(3 * self.usual_pause_ns, self.evidence.scale_duration(_MIN_IDLE_NS)), commits.MAX_GAP_NS
         )

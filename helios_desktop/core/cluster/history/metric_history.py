@@ -164,7 +164,10 @@ def _sample_server(store: SeriesStore, state: ClusterState, observer: ObserverSt
 
 
 def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
-    """Record a server's transit delay. To save space, it is shared by all counters and stored only on change."""
+    """Record the transit delay of a server's metrics message.
+
+    To save space, all of the server's counters share one delay series, which gets a sample only when the delay changes.
+    """
     key = SeriesKey("delay", "", "value", observer.name)
     delay_s = round(observer.metrics_clock.delay_ns / NS, 3)
     history = store.get(key)
@@ -175,7 +178,11 @@ def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState,
 def _add_total(
     store: SeriesStore, state: ClusterState, observer: ObserverState, key: SeriesKey, total: SentMetric
 ) -> None:
-    """Record a counter sample. A resent value has an unknown age, so it gets its own segment."""
+    """Record a counter sample.
+
+    If the gateway resent the value, its age is unknown and would distort the rate, so it is stored in a separate
+    segment of the series.
+    """
     is_resent = total.at_ns == observer.resent_ns
     history = store.get(key)
     if history is not None and history.is_lasting:
@@ -189,7 +196,11 @@ def _add_total(
 
 
 def _drop_oldest(store: SeriesStore, names: set[str], limit: int) -> None:
-    """Evict all but the `limit` most recently ended metrics, since a server can send unlimited distinct names."""
+    """Limit the history of metrics that are no longer sampled to the `limit` most recent metrics.
+
+    `names` are the metrics that are still sampled. Without a limit, a server that keeps sending new names would make
+    the store grow without bound.
+    """
     ended = sorted((series.last_s, key) for key, series in store.of_kinds(*METRIC_KINDS) if key.name not in names)
     newest_first = dict.fromkeys(key.name for _last_s, key in reversed(ended))
     recent_names = set(islice(newest_first, limit))

@@ -140,7 +140,11 @@ def leadership_at(state: ClusterState, at_ns: int) -> LeadershipInterval | None:
 def _uncertain_ends(
     leaderless: Sequence[LeadershipInterval], with_leader: Sequence[LeadershipInterval], now_ns: int
 ) -> Iterator[LeadershipInterval]:
-    """Yield unknown intervals from the end of each outage's confirmed part until the leader loss was detected."""
+    """Yield the periods after leaderless outages in which the leader is unknown.
+
+    A leadership span ends only when the monitor detects the leader's loss, which may be after the confirmed part of the
+    outage. The time in between must not be attributed to the old leader.
+    """
     for interval in leaderless:
         old = _interval_at(with_leader, interval.until_ns)
         if old is not None and old.since_ns < interval.since_ns and interval.outage is not None:

@@ -236,7 +236,10 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
-    """Return the validity in seconds of a value from an infrequently reporting server, or None for the default."""
+    """Return the time in seconds for which a sample stays valid if its server reports only every `interval_ns`.
+
+    Return None if the interval is at most two status periods, in which case the series' default applies.
+    """
     return valid_for_s(interval_ns) if interval_ns > 2 * STATUS_PERIOD_NS else None
 
 
@@ -247,7 +250,10 @@ def _last_interval_ns(observer: ObserverState) -> int:
 
 
 def _highest_commit_before(state: ClusterState, at_ns: int) -> int:
-    """Return the highest commit index reported shortly before `at_ns`. Progress up to that index is only catch-up."""
+    """Return the highest commit index that any server reported shortly before `at_ns`, or 0 if there is none.
+
+    A node that advances towards this index is only catching up, so its progress must not count towards the commit rate.
+    """
     statuses = (status for observer in state.observers.values() for status in observer.report.statuses)
     recent_statuses = (status for status in statuses if NS < at_ns - status.at_ns < _CATCH_UP_NS)
     return max((status.commit_index or 0 for status in recent_statuses), default=0)
@@ -330,7 +336,10 @@ def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:
 
 
 def _find_fallback_observer(state: ClusterState) -> ObserverState | None:
-    """Return the first server with a current status, used for the commit rate while the leader is not reporting."""
+    """Return the server that supplies the commit rate while the leader is not reporting.
+
+    This is the first server with a current status, or None if there is no such server.
+    """
     for observer in state.observers.values():
         if not observer.freshness.is_stale and not observer.report.stopped:
             return observer
@@ -338,7 +347,11 @@ def _find_fallback_observer(state: ClusterState) -> ObserverState | None:
 
 
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
-    """Return the `SeriesKey.observer` for a follower's samples, or None to skip them in favour of the leader's."""
+    """Return the `SeriesKey.observer` under which to store a follower's samples.
+
+    Return None if the samples should be skipped, because the leader is reporting its own, or the node is stopped or has
+    reported no role.
+    """
     has_leader = any(
         other.node is not None and other.node == state.health.leader and not other.freshness.is_stale
         for other in state.observers.values()

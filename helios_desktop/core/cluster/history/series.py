@@ -99,7 +99,10 @@ class SeriesKey(Struct, frozen=True, order=True):
 
     @property
     def is_state(self) -> bool:
-        """Whether each value applies until the next sample, unlike means and rates, which cover the preceding time."""
+        """Whether each value applies from its own time until the next sample.
+
+        In contrast, a mean or rate describes the time before its sample.
+        """
         return self.kind == "gauge" or (self.kind == "rpc_range" and self.stat in RANGE_STATS)
 
     @property
@@ -222,8 +225,8 @@ def concatenate_tails(
     if not (0 < len(times) == len(values) and np.isfinite(times).all() and (np.abs(values) < _MAX_VALUE).all()):
         raise ValueError("samples are invalid")
 
-    # A tail at a cut was replayed without the earlier samples, so it may contain an out-of-order sample that `append`
-    # would have ignored.
+    # Where a recording was cut, the tail was rebuilt by a replay without the earlier samples. It may therefore contain
+    # an out-of-order sample that `append` would have ignored.
     in_order = times == np.maximum.accumulate(times)
     times = times[in_order]
     values = values[in_order]

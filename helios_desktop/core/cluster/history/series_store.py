@@ -27,7 +27,8 @@ MAX_SERIES: Final = 2_000
 MAX_BYTES: Final = 32 * 1024 * 1024
 """Memory budget for a cluster's samples.
 
-With many series, each keeps fewer samples, but still all those added since the last checkpoint.
+If there are many series, each keeps fewer samples to stay within the budget. The budget is large enough that no sample
+is dropped before the next checkpoint stores it.
 """
 _MAX_CHECKED_GAPS: Final = 64
 _FROM_THE_LEADER: Final = ("rpc", "peer")

@@ -53,7 +53,10 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 
 
 def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
-    """Return the members with a similar fault, listing `fault.node` first because the advice uses its times."""
+    """Return the members whose faults in the incident are similar to `fault`.
+
+    `fault.node` comes first, because the advice names the first member together with the times of `fault`.
+    """
     return sorted(nodes_of(incident.alike(fault)), key=lambda node: node != fault.node)
 
 
@@ -177,7 +180,10 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
 
 
 def _journalctl_range(since_ns: int, over_ns: int | None) -> str:
-    """Return journalctl time range options for an incident, in whole minutes. UTC makes them work on any host."""
+    """Return the journalctl options that select an incident's time range, in whole minutes.
+
+    The times are given in UTC, so that the command works regardless of the host's time zone.
+    """
     ends = {"-S": since_ns - _MINUTE_NS}
     if over_ns is not None:
         ends["-U"] = over_ns + _MINUTE_NS

@@ -18,14 +18,23 @@ from helios_protocol.timestamps import NS
 JOIN_NS: Final = 3 * NS
 """Maximum gap between findings that are treated as one occurrence."""
 FOR_S: Final = 2.9
-"""Minimum duration of a problem before alerting: three ticks, minus jitter. A normal etcd election is shorter."""
+"""Minimum duration of a problem before it raises an alert.
+
+The value is three ticks, minus a margin for jitter. A normal etcd election is shorter, so it raises no alert.
+"""
 _FLICKER_S: Final = 1.5
 """Duration below which a cause is considered transient, and reported only if there is no other cause."""
 _MEANINGFUL_S: Final = 10
 _MEANINGFUL_SHARE: Final = 0.2
-"""Minimum duration of a cause as a fraction of its member's longest concurrent cause, capped at `_MEANINGFUL_S`."""
+"""Minimum duration for a cause to be reported, as a fraction of the same member's longest concurrent cause.
+
+A cause that lasts `_MEANINGFUL_S` is reported regardless of this fraction.
+"""
 _AFTERMATH_NS: Final = 15 * NS
-"""Maximum time by which an effect may outlast its cause. The Go server takes up to 7.5 s per election."""
+"""Maximum time by which an effect, such as stopped writes, may outlast its cause.
+
+The value allows for recovery through elections, which take up to 7.5 s each on the Go server.
+"""
 _ENDINGS: Final = (EndReason.EXPIRED, EndReason.REMOVED, EndReason.RESTARTED, EndReason.RECOVERED)
 
 
@@ -117,7 +126,10 @@ def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
 
 
 def with_observed_faults(incident: Incident) -> Incident:
-    """Return the incident with the individual faults behind its patterns added, such as a crash loop's restarts."""
+    """Return the incident with the individual faults that make up its patterns added to `faults`.
+
+    For example, a crash loop is a pattern, and each of its restarts is an individual fault.
+    """
     patterns = list(filter(is_pattern, incident.faults))
     if not patterns or any(span.cause not in RULES for span in incident.spans):
         return incident

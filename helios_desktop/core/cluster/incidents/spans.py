@@ -16,11 +16,17 @@ from helios_protocol.timestamps import NS, EpochNs
 WHOLE_CLUSTER: Final = ""
 """Value of `node` for spans that are not attributed to a specific member."""
 _MAX_TICK_NS: Final = 5 * NS
-"""Maximum observed time credited per tick. Large enough for two late ticks to trigger an alert."""
+"""Maximum time that one tick can add to a span's observed duration (`held_s`).
+
+The limit is high enough that a problem found on just two late ticks still lasts long enough to trigger an alert.
+"""
 _UNSEEN_NS: Final = 15 * NS
 """Time without data after which a fault's end time counts as unknown: three gateway status periods."""
 _FOUND_NS: Final = 4 * NS
-"""Period after the first status in which a finding may predate monitoring. Rules need two measurements, 2 s apart."""
+"""Period after monitoring starts in which a newly found problem may have existed already.
+
+Rules need two measurements, 2 s apart, so even an old problem takes a few seconds to be found.
+"""
 NOTICED_NS: Final = 10 * NS
 """Maximum delay before a change is detected: two gateway status periods."""
 _REMEMBERED_NS: Final = 600 * NS

@@ -11,7 +11,10 @@ from helios_protocol.timestamps import NS
 
 _MAX_PARTS: Final = 3
 TOGETHER_NS: Final = 6 * NS
-"""Window within which faults count as simultaneous. Gateways report every 5 s, so their order is unknown."""
+"""Window within which faults count as simultaneous.
+
+Gateways report only every 5 s, so the order of faults that start this close together is unknown.
+"""
 
 Part = Sequence[Fault]
 """Group of faults with the same cause, described by a single phrase in the title."""
@@ -38,7 +41,10 @@ def title_of(faults: Sequence[Fault]) -> Title:
 
 
 def _recurrence_key(fault: Fault) -> tuple[str, str]:
-    """Return the key that groups recurrences of a fault. Disturbances move between members, so they omit the node."""
+    """Return the key that groups recurrences of a fault: its cause and node.
+
+    The node is omitted for rules with `disturbs` set, because such faults move between members.
+    """
     return fault.cause, "" if RULES[fault.cause].disturbs else fault.node
 
 

@@ -19,7 +19,8 @@ _REQUIRED_FITS: Final = 3
 _MISMATCH_PENALTY: Final = -720
 """Penalty value assigned to `IntervalMean.fits` after an inconsistent message pair.
 
-A sliding window often looks cumulative for a while, but not for an hour.
+Statistics over a sliding window often look cumulative for a while. After a mismatch, about an hour of consistent
+messages is therefore required before they are treated as cumulative.
 """
 _MAX_DIGITS: Final = 12
 _MAX_ERROR: Final = 0.1

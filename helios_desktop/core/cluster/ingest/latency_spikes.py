@@ -32,7 +32,11 @@ _ABSENT_NS: Final = 30 * NS
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_INTERVAL_NS: Final = 60 * NS
-"""Maximum weight of one baseline sample, since its server may have been offline or a follower in the meantime."""
+"""Maximum duration by which one sample is weighted in the baseline.
+
+During a longer gap between samples, the server may have been offline or a follower, so the sample does not represent
+all of that time.
+"""
 _MAX_LEVELS: Final = 32
 """Maximum number of baselines per observer, since an untrusted server could send unlimited peers or RPC types."""
 
@@ -135,7 +139,12 @@ def end_unreported_spikes(observer: ObserverState, tick: Observation) -> tuple[O
 def _next_level(
     level: LatencyBaseline, measurement: _Measurement, now_ns: int, node: str
 ) -> tuple[LatencyBaseline, LatencyRise | None]:
-    """Apply a sample, and return the updated baseline and the spike if it started, reached a new peak or ended."""
+    """Apply a latency sample to a baseline.
+
+    Returns:
+        The updated baseline, and the spike that the sample started, ended or raised to a new peak. The spike is None if
+        the sample did none of these.
+    """
     value_ms = measurement.value_ms
     rise = level.rise
     if rise is None:
@@ -163,7 +172,10 @@ def _next_level(
 
 
 def _intervals_until(level: LatencyBaseline, now_ns: int) -> tuple[int, ...]:
-    """Return the interval before each baseline sample and after the last, defaulting to one status period."""
+    """Return the interval before each baseline sample, followed by the time since the last sample.
+
+    If there is no sample yet, the final entry is one status period.
+    """
     passed_ns = max(1, now_ns - level.last_ns) if level.last_ns else STATUS_PERIOD_NS
     return *level.intervals_ns, min(passed_ns, _MAX_INTERVAL_NS)
 

@@ -18,8 +18,8 @@ _NS_PER_US: Final = 1_000
 def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClock:
     """Update the clock for a new message, changing the delay only as far as the timestamp requires.
 
-    The arrival time supplies the fraction for whole-second timestamps, and is used instead of a timestamp that is
-    missing, is frozen or jumps.
+    If timestamps have one-second resolution, the fractional second is estimated from the arrival time. If the timestamp
+    is missing, is frozen or jumps, the delay is left unchanged.
 
     Args:
         clock: The result for the previous message of this type, or `SenderClock()` for the first.

@@ -17,7 +17,11 @@ from helios_protocol.timestamps import EpochNs
 from helios_protocol.topics import Topic
 
 _TABLE_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
-"""Validity period of metrics from the Go gateway, which repeats them in each status and omits an empty table."""
+"""Validity period of custom metrics from the Go gateway.
+
+That gateway repeats its metrics in each status, but omits the table when it is empty. Metrics that are not repeated in
+time must therefore expire.
+"""
 
 
 class SentMetric(NamedTuple):

@@ -65,7 +65,7 @@ class Adviser:
     def missing_status(self, _report: MemberReport, /) -> str:
         """Return a diagnosis and advice for a server that reports metrics but no status.
 
-        Return "" if the report shows no cause. The base implementation always does.
+        Return "" if the report shows no cause. The base implementation always returns "".
         """
         return ""
 

@@ -134,7 +134,10 @@ def retrospective_findings(context: RuleContext, cause: str) -> Iterator[Finding
 
 
 def _retrospective_cause(absence: FindingSpan, observer: ObserverState, others: Sequence[FindingSpan]) -> str:
-    """Return why a member was lost while its process kept running, or "" if unknown or already covered by `others`."""
+    """Return why a member was lost while its process kept running: "frozen" or "partitioned".
+
+    Return "" if the cause is unknown, or if the member's other finding spans (`others`) already explain the loss.
+    """
     if any(span.is_past for span in others):
         return ""
     if absence.cause == "stopped":
@@ -148,7 +151,11 @@ def _retrospective_cause(absence: FindingSpan, observer: ObserverState, others: 
 
 
 def unchanged_index_clues(context: RuleContext, kind: str) -> tuple[Clue, ...]:
-    """Return a clue of the given `kind` with the latest status of a member whose commit index is stalled, if any."""
+    """Return evidence of a stalled commit index, as a single clue of the given `kind`.
+
+    The clue contains the latest status of the first member whose commit index has stopped changing. The tuple is empty
+    if there is no such member.
+    """
     for node, observer in context.evidence.valid_observers.items():
         latest = observer.report.status
         unchanged = unchanged_statuses(statuses_of(context.evidence, node), "commit_index")

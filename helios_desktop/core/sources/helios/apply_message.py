@@ -37,13 +37,13 @@ from helios_protocol.timestamps import NS, EpochNs
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers and therefore have up-to-date peer data (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
-"""Period during which per-RPC latency takes precedence over the aggregate latency in a status."""
+"""Maximum age of per-RPC latency data. Until then, it is preferred to the aggregate latency in a status."""
 _MAX_ROLE: Final = 40  # characters, so that it fits on a card
 _LATE_MS: Final = 250.0  # minimum round-trip time that counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
-"""Period of silence after which peer errors are treated as timeouts rather than refusals.
+"""Time since a peer's last response after which new errors count as timeouts instead of refused connections.
 
-This is a heuristic: on the Go server, timeouts take two minutes.
+The threshold is a heuristic, based on the Go server taking two minutes to time out.
 """
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """Response time at which a peer is considered unreachable."""
@@ -161,7 +161,8 @@ def apply_contacts(
 
 
 def _with_errors(before: Contact, peer: PeerLatency, role_ns: int, now_ns: int) -> Contact:
-    # `reachable` stays false if a refusing peer goes silent, so only a growing error count shows ongoing refusals.
+    # `reachable` stays false if a peer first refuses connections and then stops responding. Only a growing error count
+    # shows that it is still refusing them.
     errors = peer.consecutive_errors or 0
     answered_ns = max(role_ns, before.contact_ns or 0, before.refused_ns or 0)
     is_refused = errors > before.errors and now_ns - answered_ns < _TIMED_OUT_NS
@@ -265,7 +266,9 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Store the means of newly received metrics. Return the original report if no metric has a mean.
+    """Return a copy of the report with the mean value of each new metric.
+
+    Return the original report if no metric has a mean.
 
     Call this before `apply_metrics`, because each metric is compared with its previous value in the report.
     """

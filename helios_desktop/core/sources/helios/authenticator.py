@@ -27,7 +27,7 @@ _MAX_TIME_S: Final = 1_000 * 365 * 86_400.0
 _NEVER_ARRIVED: Final = frozenset({Cause.UNKNOWN_HOST, Cause.REFUSED, Cause.TLS})
 """Failures that guarantee that the request never reached the server.
 
-Any other failure may have consumed the refresh token, and reusing it would revoke the login (RFC 9700).
+Any other failure may have consumed the refresh token, and reusing it would make the server revoke the login (RFC 9700).
 """
 
 
@@ -73,10 +73,10 @@ class Tokens:
         return not self.token or (self._expires_soon_ns is not None and now_ns >= self._expires_soon_ns)
 
     def should_renew(self, now_ns: EpochNs) -> bool:
-        """Return whether to renew the token before a reconnect, although it may still be valid.
+        """Return whether to renew the token as a precaution before reconnecting.
 
-        True if the user supplied the token, or it is at least `FRESH_TOKEN_S` old. Always False without a username,
-        and after a renewal has failed permanently.
+        A gateway restart may have invalidated the token, so it is renewed if the user supplied it or it is at least
+        `FRESH_TOKEN_S` old. Returns False if there are no login credentials, or if a renewal has failed permanently.
         """
         if not self._has_login or self._has_given_up:
             return False
@@ -95,7 +95,7 @@ class Tokens:
         self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
 
     def explain_refusal(self, failure: Failure, now_ns: EpochNs) -> Failure:
-        """Annotate an authentication failure with whether the token is missing, expired at `now_ns`, or rejected.
+        """Add a diagnosis to an authentication failure: the token is missing, has expired, or was rejected.
 
         An existing diagnosis is preserved. If there are login credentials but no token, the returned failure reports
         that no login endpoint was found.
@@ -153,8 +153,8 @@ class _Request:
 class Authenticator:
     """Sans-I/O state machine that obtains tokens by refresh or login, one request at a time.
 
-    Send the request that `fetch_token` returns. If the request still `is_current` when it completes, call `on_token` or
-    `on_failure`. The latter can return another request to send.
+    Send the request that `fetch_token` returns. When it completes, check `is_current`, and then call `on_token` or
+    `on_failure`. `on_failure` may return another request to send.
 
     Args:
         tokens: Token store to update.

@@ -35,7 +35,11 @@ from helios_protocol.timestamps import NS, EpochNs
 REQUEST_TIMEOUT_S: Final = 15.0
 """Total request timeout, including connection setup. For a WebSocket, it covers only the handshake."""
 READ_TIMEOUT_S: Final = 8.0
-"""REST request timeout. The Go gateway's uptime history can hang (wire.md §5) and must not block other requests."""
+"""Timeout for a REST request.
+
+Requests are sent one at a time, and the Go gateway's uptime history endpoint can hang (wire.md §5), so a long timeout
+would hold up all other requests.
+"""
 DOWNLOAD_TIMEOUT_S: Final = 780.0
 """Download timeout, long enough for a gateway to queue, build and send one part of a recording."""
 MAX_RECORDING_BYTES: Final = 1024**3
@@ -304,7 +308,7 @@ class GatewayClient:
             raise CallError(intercepted or Failure(Cause.NOT_HELIOS, f"{path}: not a login response"))
         if not (token.token and token.token.isascii() and token.token.isprintable()):
             raise CallError(Failure(Cause.NOT_HELIOS, f"{path}: the response contains no usable token"))
-        # Register the socket's token again, since a socket can outlive any number of renewals.
+        # The redactor only keeps recent secrets, but a socket can outlive many renewals, so add its token again.
         for secret in (self._socket_token, token.token, token.refresh_token or ""):
             self.redactor.remember(secret)
         return token
@@ -319,7 +323,10 @@ class GatewayClient:
     async def _raise_for_status(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Raise `CallError` on errors and redirects, preserving the server's message, which aiohttp would discard."""
+        """Send a request as aiohttp middleware, and raise `CallError` for an error response or a redirect.
+
+        The exception includes the server's error message, which aiohttp would discard.
+        """
         response = await send(request)
         transport = None if response.connection is None else response.connection.transport
         if response.status == HTTPStatus.SWITCHING_PROTOCOLS and transport and self._on_bytes:

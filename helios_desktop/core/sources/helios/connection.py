@@ -53,7 +53,11 @@ from helios_protocol.timestamps import NS, EpochNs
 from helios_protocol.topics import Topic
 
 STABLE_S: Final = 30.0
-"""Connection age after which the backoff is reset, even for failures that are costly to repeat."""
+"""Time that a connection must last to count as stable.
+
+Losing a working connection normally resets the backoff. For the causes in `_COSTLY`, the backoff is only reset if the
+connection was stable.
+"""
 SOCKET_RETRY_S: Final = 60.0
 """Interval between WebSocket attempts while falling back to REST polling."""
 MAX_FAILED_POLLS: Final = 3
@@ -126,7 +130,7 @@ class Connection:
         self._socket_retry_ns = 0
 
         self._scheduler = PollScheduler()
-        self._socket_failure: Failure | None = None  # set during the REST probe for a blocking proxy
+        self._socket_failure: Failure | None = None  # set while testing whether REST still works
         self._failed_polls = 0
         self._too_large: dict[RestCall, Failure] = {}
 
@@ -492,7 +496,10 @@ class Connection:
             self._back_off(failure, now_ns)
 
     def _may_log_in_again(self, cause: Cause, now_ns: int) -> bool:
-        """Return whether to retry the login. False if the last retry's token was also rejected or expired early."""
+        """Return whether to log in again immediately after the gateway refused the token.
+
+        Returns False if that has already been tried, and the new token was also rejected or expired early.
+        """
         if cause is Cause.BAD_CREDENTIALS:
             return not self._has_retried_login
         return not self._has_renewed_expired_login or self._is_stable(now_ns)

@@ -13,9 +13,10 @@ _OVERHEAD_BYTES: Final = 256
 _MAX_LAG_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
 """Maximum assumed lag between the two sockets."""
 _STATES: Final = (Status, Latency, Uptime, CustomMetrics)
-"""Message types that carry full state.
+"""Message types that contain a complete snapshot of some state, rather than a change.
 
-A gateway may generate these per socket, so the copies can differ, and applying an older one would roll back the state.
+A gateway may generate these messages separately for each socket, so their content can differ between sockets. They are
+therefore also compared by age, since applying an older snapshot would roll back the state.
 """
 
 

@@ -480,7 +480,10 @@ def _by_id(peers: Any) -> Any:
 
 
 def _is_table(value: Mapping[str, Any]) -> bool:
-    """Return whether `value` is a metrics table, not a flat map with a metric named "metrics" or "total_metrics"."""
+    """Return whether `value` is a `MetricsTable` object rather than a flat map of metrics by name.
+
+    The value types are checked too, because a flat map may contain a metric named "metrics" or "total_metrics".
+    """
     metrics = value.get("metrics")
     total = value.get("total_metrics")
     if metrics is None:

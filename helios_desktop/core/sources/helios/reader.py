@@ -271,8 +271,9 @@ def _capabilities(memory: ReaderState) -> Capabilities | None:
 def _with_leader_reporting(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
     """Determine whether an absent leader ID in a status means that the node has no leader.
 
-    On some servers, followers never report their leader (wire.md §4). Until some node has reported one, only an empty
-    string means "no leader", and only if no other node is the leader for that term.
+    On some servers, followers never report their leader (wire.md §4). So until some follower has reported a leader, a
+    node only counts as leaderless if it sends an empty leader ID and no other node is the leader in the same term. The
+    result is stored in the returned state's `is_unled`.
     """
     if not isinstance(body, Status):
         return memory
@@ -295,7 +296,7 @@ def _fingerprint(text: str) -> str:
 
 
 def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: Observation) -> ReaderState:
-    # Without sub-second timestamps, two distinct changes may have identical text.
+    # Only deduplicate messages with sub-second timestamps. Otherwise, two distinct changes may have identical text.
     if type(message.body) in CHANGE_BODIES and message.seq is None and "." in message.timestamp:
         pushes = (*memory.recent_pushes, _fingerprint(observation.text))
         memory = replace(memory, recent_pushes=pushes[-MAX_REMEMBERED_PUSHES:])
@@ -439,7 +440,10 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
 
 
 def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
-    """Return the earliest local time at which a message may have been created. Slow links can add seconds of delay."""
+    """Return the earliest local time at which a message may have been created.
+
+    On a slow link, this can be several seconds before the message arrived.
+    """
     if sent_ns is None or memory.clock_offset_ns is None:
         earliest_ns = now_ns - memory.rtt_ns
     else:
@@ -448,7 +452,11 @@ def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
 
 
 def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
-    """Return the clock offset (gateway minus local), including network delay so that delay is not taken for silence."""
+    """Return the offset (gateway minus local) for converting the times in a message to local time.
+
+    If the message has a timestamp, the offset includes its network delay, so that a delayed message does not make the
+    node's peers appear unresponsive.
+    """
     if sent_ns is None:
         return memory.clock_offset_ns or 0
     return sent_ns - now_ns

@@ -36,7 +36,10 @@ def token_expiry_s(token: str) -> float | None:
 
 
 HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="
-"""Source prefix for single-metric responses, the only place where the Go gateway reports histogram values."""
+"""Prefix of `Observation.source` for responses that contain a single metric.
+
+The Go gateway only reports a histogram's values if the metric is requested by name.
+"""
 
 BODY_TYPES: Final = {
     RestCall.STATUS.source: "status",

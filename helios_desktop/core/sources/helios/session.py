@@ -66,7 +66,11 @@ _log = logging.getLogger(__name__)
 
 SEND_TIMEOUT_S: Final = 10.0
 _PLAIN_PROTOCOL: Final = "helios"
-"""Subprotocol to offer first, because some servers, such as Node.js's `ws`, accept the first offer unchecked."""
+"""WebSocket subprotocol for a regular gateway connection.
+
+It is offered before the relay subprotocols, because some servers, such as Node.js's `ws`, accept the first offer
+without checking it and would be mistaken for a relay.
+"""
 _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
     4403: Cause.REVOKED,
@@ -79,7 +83,10 @@ BURST_MESSAGES: Final = 256
 BURST_NS: Final = 2_000_000
 """Maximum time that the read loop runs before yielding to other tasks. It also yields every `BURST_MESSAGES`."""
 MAX_SLEEP_S: Final = 5.0
-"""Maximum duration of one sleep. The event loop's clock may pause during system suspend, delaying longer timeouts."""
+"""Maximum time to sleep before checking the next deadline again.
+
+The event loop's clock may pause during a system suspend, so one long sleep could end well after the deadline.
+"""
 
 
 @dataclass(slots=True)

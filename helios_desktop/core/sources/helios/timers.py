@@ -15,9 +15,9 @@ RECEIVE_TIMEOUT_S: Final = 12.0
 PING_INTERVAL_S: Final = 5.0
 """Ping interval. Less than half of `RECEIVE_TIMEOUT_S`, so a timeout implies at least one unanswered ping."""
 MIN_SOCKET_AGE_S: Final = 0.5
-"""Minimum age for closing a socket before its first message.
+"""Minimum time to keep a socket open if it has not received a message yet.
 
-Otherwise the Go gateway can crash (wire.md §2, Closing).
+Closing it sooner can crash the Go gateway (wire.md §2, Closing).
 """
 SUSPENDED_S: Final = 15.0
 """Gap in timer activity that indicates a system suspend or a frozen process."""
@@ -42,9 +42,15 @@ POLL_INTERVALS_S: Final = {
     RestCall.METRICS: 30.0,
     RestCall.UPTIME_HISTORY: 60.0,
 }
-"""Polling interval per resource. The total is 0.6 requests per second; `MIN_INTERVAL_S` allows 0.9."""
+"""Polling interval for each resource.
+
+These add up to 0.6 requests per second, which is below the limit of 0.9 set by `MIN_INTERVAL_S`.
+"""
 MAX_HISTOGRAMS: Final = 4
-"""Maximum number of polled histograms. Each is polled as often as the metrics list, which uses up the rate limit."""
+"""Maximum number of histograms to poll.
+
+Each histogram needs its own request, as often as the metrics list, and so counts against the gateway's rate limit.
+"""
 MIN_INTERVAL_S: Final = 1.1
 """Minimum interval between requests. Just over a second, because the gateway's rate limiter counts whole seconds."""
 FIRST_LIMIT_PAUSE_S: Final = 2.5
@@ -146,7 +152,7 @@ class SocketLiveness:
 
     @property
     def deadline_ns(self) -> EpochNs | None:
-        """The time of the next ping, timeout or close; None while the socket is opening or closing."""
+        """Time of the next ping, timeout or close, or None while the socket is opening or closing."""
         if self.is_unwanted or self.opened_ns is None:
             return self.close_ns
         return min(self.ping_ns, self._last_data_ns + _RECEIVE_TIMEOUT_NS)

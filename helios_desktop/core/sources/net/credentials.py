@@ -20,11 +20,11 @@ _BEFORE_TOKEN: Final = re.compile(
     r"""[\s"'\ufeff]*((-H\s*["']?)?authorization["']?\s*[:=][\s"']*)?(bearer(\s+|$))?[\s"']*""", re.IGNORECASE
 )
 _MAX_LOCK_HOLD_S: Final = 3.0
-"""Maximum time that one login may block the next, in case its gateway is unreachable."""
+"""Maximum time that a login holds the login lock, so that an unreachable gateway cannot block other logins."""
 
 
 class _Key(NamedTuple):
-    """An account and its `scope`: a gateway, a cluster, or "" for global."""
+    """Lookup key for a username and password. `scope` names a gateway or a cluster, or is "" for all servers."""
 
     username: str
     password: str

@@ -385,7 +385,7 @@ def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_fa
         is_plugin = socket_failure.diagnosis is Diagnosis.PLUGIN_BLOCKS_SOCKET
         diagnosis = socket_failure.diagnosis if is_plugin else Diagnosis.NONE
         return Failure(Cause.SOCKET_BLOCKED, socket_failure.detail, diagnosis=diagnosis)
-    # The gateway only rate-limits authenticated clients.
+    # The gateway only rate-limits authenticated clients, so a 429 counts as the gateway's own response.
     if rest_failure.cause in _GATEWAY_REASONS or status == TOO_MANY_REQUESTS:
         return rest_failure
     return socket_failure

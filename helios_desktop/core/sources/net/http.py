@@ -65,7 +65,7 @@ class HttpClient:
 
         def open_session(**connector_options: Any) -> aiohttp.ClientSession:
             return aiohttp.ClientSession(
-                # An idle connection may be dead, and a name may resolve to another address next time.
+                # Reuse nothing: an idle connection may be dead, and a host's IP address may change.
                 connector=aiohttp.TCPConnector(force_close=True, use_dns_cache=False, **connector_options),
                 cookie_jar=self._cookies,
                 timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
@@ -167,7 +167,7 @@ class HttpClient:
         """
         address = self._address
         headers = response.headers
-        # A gateway only issues Bearer challenges.
+        # A gateway only issues Bearer challenges, so any other challenge comes from a different server.
         has_own_login = "bearer" not in headers.get(hdrs.WWW_AUTHENTICATE, "bearer").lower()
         is_foreign = is_web_page(headers, body) or (has_own_login and not response.ok)
         failure = interception(
@@ -226,7 +226,10 @@ class HttpClient:
 
 
 class _LoopbackResolver(aiohttp.ThreadedResolver):
-    """Resolver that only returns loopback addresses. Any name, even localhost, may resolve to a remote host."""
+    """DNS resolver that only returns loopback addresses.
+
+    Checking the host name is not enough, because any name, even localhost, may resolve to a remote host.
+    """
 
     async def resolve(
         self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
@@ -240,7 +243,10 @@ class _LoopbackResolver(aiohttp.ThreadedResolver):
 
 
 def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
-    """Create a socket, or raise `CallError` for a non-loopback address. IP literals bypass aiohttp's resolver."""
+    """Create a socket, or raise `CallError` if the address is not a loopback address.
+
+    `_LoopbackResolver` alone is not enough, because aiohttp does not call the resolver for IP addresses.
+    """
     _family, _kind, _protocol, _name, (host, *_rest) = address_info
     if not Address("http", host, 0).is_loopback:
         raise CallError(Failure(Cause.PLAIN_TEXT, host))

@@ -1,4 +1,7 @@
-"""Detect responses sent by a proxy or web server instead of the expected API. Only page titles are ever quoted."""
+"""Detect responses sent by a proxy or web server instead of the expected API.
+
+Error messages may quote such a page's title, but never the rest of its content.
+"""
 
 import html
 import re

@@ -15,15 +15,18 @@ from helios_protocol.json_codec import decode_as
 from helios_protocol.messages import Malformed
 
 _MAX_REMEMBERED: Final = 16
-"""Number of recent secrets to keep. Pending responses cannot contain older tokens."""
+"""Number of recently added secrets to redact. Older tokens can no longer appear in a response."""
 _MAX_SEARCHED_CHARACTERS: Final = 4_096
-"""Maximum length of error text scanned for secrets. Far less is displayed."""
+"""Number of leading characters of an error message to scan for secrets. The rest is never displayed."""
 _MAX_KEPT_CHARACTERS: Final = 65_536
-"""Maximum length kept of a message whose strings must be scanned individually."""
+"""Maximum length of JSON text that is redacted string by string. Longer text is truncated or replaced."""
 _MAX_FIELDS: Final = 16
 """Maximum number of fields scanned for short secrets in a regular message."""
 _MAX_MATCHED_CHARACTERS: Final = 100_000
-"""Limit on matching work. A malicious server can craft tokens and errors that match at every position."""
+"""Maximum total length of partial matches in one text, after which the whole text is redacted.
+
+This bounds CPU time, because a malicious server can craft a token and an error message that match at every position.
+"""
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
 """Length at which a secret's prefix is redacted regardless of what follows it."""
@@ -156,7 +159,10 @@ def _is_secret(secret: str, text: str, start: int, end: int) -> bool:
 
 
 def _encoded_forms(secret: str) -> frozenset[str]:
-    """Return the secret's raw, escaped and double-escaped forms. A JSON error may quote a JSON request."""
+    """Return the secret's raw, escaped and double-escaped forms.
+
+    A secret is escaped twice if a JSON error response quotes the JSON request.
+    """
     if not secret:
         return frozenset()
     return frozenset(twice for text in _escaped(secret) for twice in _escaped(text) if twice)

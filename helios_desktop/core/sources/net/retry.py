@@ -14,15 +14,18 @@ FIRST_BACKOFF_S: Final = 1.0
 MAX_BACKOFF_S: Final = 30.0
 
 FIRST_RETRY_S: Final = 2.0
-"""Initial delay before retrying a rejected session. Doubles up to `MAX_BACKOFF_S`."""
+"""Initial delay before reconnecting a session in `Phase.REJECTED`. It doubles up to `MAX_BACKOFF_S`."""
 
 FIRST_LOGIN_RETRY_S: Final = 60.0
 
 MAX_LOGIN_RETRY_S: Final = 600.0
-"""Maximum login retry delay. The backoff allows at most 4 failed logins in 10 minutes; fail2ban's default is 5."""
+"""Maximum delay between login retries.
+
+The backoff allows at most 4 failed logins in 10 minutes, which stays below fail2ban's default ban threshold of 5.
+"""
 
 MAX_RETRY_AFTER_S: Final = 60.0
-"""Cap on `Retry-After`. A proxy may request a delay of hours for maintenance that takes a minute."""
+"""Maximum `Retry-After` delay to honour, because a proxy may ask for hours when maintenance takes only a minute."""
 
 _REJECTIONS: Final = frozenset(
     {
@@ -40,10 +43,10 @@ _REJECTIONS: Final = frozenset(
 )
 
 _REJECTIONS_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS, Cause.INTERCEPTED})
-"""Causes that count as rejections only until the first successful connection.
+"""Failure causes that need user action only if the session has never connected.
 
-Initially they suggest a wrong address; later, the network or gateway may recover. TLS failures are always retried,
-since either side's certificate may be renewed at any time.
+On the first attempt, they suggest a wrong address. Once the address has worked, they may be temporary. TLS failures are
+not listed and are always retried, since either side's certificate may be renewed at any time.
 """
 
 _NO_LOGIN: Final = frozenset({Diagnosis.LOGIN_REQUIRED, Diagnosis.USER_REQUIRED})
@@ -97,7 +100,7 @@ class Backoff:
 
 
 class RetryScheduler:
-    """Retry scheduler for a cluster's rejected sessions.
+    """Schedules reconnects for sessions that have stopped in `Phase.REJECTED`, for example after a refused login.
 
     Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
 
@@ -122,7 +125,7 @@ class RetryScheduler:
         self._login_attempts = 0
 
     def on_change(self, session: str, change: ConnectionChange, now_ns: int) -> ConnectionChange:
-        """Process a session's connection change, scheduling a retry if it was rejected.
+        """Track a session's connection state, and schedule a retry if its connection or login was rejected.
 
         Args:
             session: The session's name, which is its key in `waiting`.
@@ -130,8 +133,8 @@ class RetryScheduler:
             now_ns: The current time on the monitor's steady clock (`steady_ns`).
 
         Returns:
-            The change to record and show. A rejection that will be retried becomes a backoff, with the time of the next
-            attempt.
+            The change to record and show. If a retry was scheduled, `Phase.REJECTED` is replaced by `Phase.BACKOFF`,
+            and `retry_at_ns` is set.
         """
         is_open = change.phase in RECEIVING
         self._is_proven = self._is_proven or is_open
@@ -203,5 +206,8 @@ def needs_user(cause: Cause, *, has_worked: bool) -> bool:
 
 
 def is_rejection(cause: Cause) -> bool:
-    """Return whether the server responded but issued no token, in which case another login method may work."""
+    """Return whether a failed token request was answered by the server, as opposed to a network failure.
+
+    In that case, another way of authenticating may still work.
+    """
     return cause in {*_REJECTIONS, Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.TOO_MANY_LOGINS}

@@ -50,7 +50,10 @@ class Tls:
     _contexts: dict[str, tuple[object, ssl.SSLContext]] = field(
         default_factory=dict, init=False, repr=False, compare=False
     )
-    """Per-protocol cache of the file versions last tried and the last successfully loaded context."""
+    """SSL context cache, keyed by ALPN protocol.
+
+    Each entry holds the file versions at the last load attempt, and the last context that loaded successfully.
+    """
 
     @property
     def is_requested(self) -> bool:

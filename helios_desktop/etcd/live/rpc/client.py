@@ -26,7 +26,10 @@ from helios_system.timeouts import lag_tolerant_timeout
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
-"""Login timeout. Longer than etcd's own 7 s timeout, after which etcd reports that there is no quorum."""
+"""Timeout for a login call.
+
+It exceeds etcd's own 7 s timeout, so that etcd has time to report that there is no quorum.
+"""
 LOGIN_PAUSE_S: Final = 60.0
 MAX_LISTED: Final = 10 * MAX_MEMBERS
 """Maximum number of URLs in a member list, or errors in a status."""
@@ -188,7 +191,10 @@ def _close_opened(opening: "asyncio.Task[GrpcChannel]") -> None:
 
 
 def _check_lengths(response: Message) -> None:
-    """Raise `CallError` if a repeated field is too long. Items can be as small as two bytes but are slow to convert."""
+    """Raise `CallError` if the response lists too many members, URLs or errors.
+
+    The response size limit is not enough, because an item can be as small as two bytes and is slow to convert.
+    """
     members = getattr(response, "members", ())
     errors = getattr(response, "errors", ())
     if len(members) > MAX_MEMBERS:

@@ -40,7 +40,8 @@ class _LargeReads(NamedTuple):
 def _large_reads(measurements: Sequence[Measurement]) -> _LargeReads | None:
     """Return the large reads in these measurements, or None if they are too few or too small.
 
-    etcd counts a response when it is ready, which may be seconds before it counts the bytes.
+    etcd counts a response when it is ready, which may be seconds before it counts the bytes. The read count therefore
+    includes the measurement before each burst of traffic.
     """
     if sum(measurement.client_bytes for measurement in measurements) < _MIN_BYTES:
         return None

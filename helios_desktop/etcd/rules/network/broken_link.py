@@ -26,8 +26,11 @@ _RECONNECT_NS: Final = 120 * NS
 Peers keep their old connections until TCP retransmits, which on Linux takes at most this long (`TCP_RTO_MAX`).
 """
 _COUNTS: Final = 2
-"""Number of consecutive low link counts required. A missing link is also the first symptom of a failed member."""
-_COUNTS_WITHOUT_MEMBER: Final = 4  # by then, the other end has counted its links too: that takes up to 8 s
+"""Number of consecutive measurements that must show a missing link before the rule fires.
+
+One is not enough, because a missing link is also the first symptom of a failed member.
+"""
+_COUNTS_WITHOUT_MEMBER: Final = 4  # if no member can be blamed, give the other end 8 s to count its links
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

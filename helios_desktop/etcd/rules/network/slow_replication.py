@@ -31,7 +31,10 @@ from helios_protocol.timestamps import NS
 _LONG_MS: Final = 150  # as in etcd's own alert rules
 _TIMES_USUAL: Final = 3  # heuristic: avoids flagging links that are merely long-distance
 _PROBE_NS: Final = 30 * NS
-"""Interval at which etcd publishes its moving average. After a delay ends, each value is a third of the last."""
+"""Interval at which etcd publishes the moving average of its peer round-trip times.
+
+After a network delay ends, each published value is a third of the previous one.
+"""
 _FADING: Final = 0.6  # heuristic: between that decay ratio and a steady value
 _OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreachable")
 """Other faults that delay the probes and inflate the next four averages."""
@@ -59,7 +62,7 @@ def _slow_probes(context: RuleContext) -> Iterator[Finding]:
             slow_links[ends] = slow_replication.slow_link(*ends, ms, there.observation)
 
     common_ends = tuple(node for node in sorted_names(context.members) if all(node in ends for ends in slow_links))
-    # Followers only exchange messages during elections.
+    # A slow link between two followers is only informational, because they only exchange messages during elections.
     level = (
         Health.DEGRADED if any(context.leadership.leader in (None, *ends) for ends in slow_links) else Health.HEALTHY
     )

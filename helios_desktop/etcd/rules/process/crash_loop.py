@@ -14,7 +14,10 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.thresholds import CRASH_LOOP_RESTARTS
 
 _IN_TURN_RESTARTS: Final = 2
-"""Restart threshold when several members restart in turn. A rolling restart only causes one per member."""
+"""Number of restarts per member that counts as a crash loop when several members restart in turn.
+
+A rolling restart stays below this threshold, because it restarts each member only once.
+"""
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

@@ -70,7 +70,10 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _counts_files(context: RuleContext, node: str) -> bool:
-    """Return whether the member reports its open file count, which requires a free file descriptor."""
+    """Return whether the member currently reports its open file count.
+
+    Counting needs a free file descriptor, so a missing count does not mean that the member has recovered.
+    """
     measurements = context.evidence.measurements(node)
     return bool(measurements) and measurements[-1].open_files is not None
 

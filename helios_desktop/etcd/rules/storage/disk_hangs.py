@@ -74,7 +74,10 @@ def _has_work(context: RuleContext, node: str, report: MemberReport, stalled: Se
 
 
 def _has_resumed(context: RuleContext, node: str) -> bool:
-    """Return whether the member has resumed syncing or sending. A hung disk looks idle once clients give up."""
+    """Return whether the member has resumed syncing its log or sending Raft messages.
+
+    The absence of pending writes is not enough, because a member with a hung disk looks idle once its clients give up.
+    """
     if not is_participating(context, node):
         return False
     return any(measurement.syncs or measurement.sent_bytes for measurement in context.evidence.measurements(node)[-2:])

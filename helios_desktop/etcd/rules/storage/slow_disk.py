@@ -27,9 +27,15 @@ _WAL: Final = "WAL fsync"
 _SLOW_MEAN_MS: Final = 50
 """Mean fsync time that counts as slow. Chosen as five times etcd's recommended p99; cloud disks take 10 to 15 ms."""
 _IN_A_ROW: Final = 3
-"""Number of consecutive slow measurements required. A one-second spike can span two."""
+"""Number of consecutive slow measurements after which the disk counts as slow.
+
+Two are not enough, because a single one-second spike can span two measurements.
+"""
 _MOST_MEASUREMENTS: Final = 12
-"""Number of the 16 retained measurements that must have a slow p99. A spike every 10 s affects at most 8."""
+"""Number of the 16 retained measurements that must have a slow p99 for the disk to count as slow.
+
+A spike every 10 s affects at most 8 measurements, so it stays below this threshold.
+"""
 _RECOVERY_NS: Final = 8 * NS
 """Period of fast writes after which the finding clears. Prevents flapping."""
 

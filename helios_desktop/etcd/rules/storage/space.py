@@ -25,9 +25,16 @@ GAPS: Final = "gaps"
 
 _HOUR_NS: Final = 60 * MINUTE_NS
 _LONG_NS: Final = 15 * MINUTE_NS
-"""Longest growth window. Kubernetes compacts every 5 min by default, so each third includes a compaction."""
+"""Longest window over which database growth is measured.
+
+`steady_growth` compares the three thirds of the window. Kubernetes compacts every 5 min by default, so each third
+includes a compaction.
+"""
 _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * MINUTE_NS: 30 * MINUTE_NS, 30 * NS: 3 * MINUTE_NS}
-"""Forecast horizon by growth window. The 4 h value matches etcd's mixin; the others are heuristics for floods."""
+"""Remaining time until the database is full at which a finding is raised, by the length of the growth window.
+
+The 4 h value matches etcd's own Prometheus alert rules. The others are heuristics to detect rapid growth sooner.
+"""
 _MAX_FORECAST_NS: Final = 60 * DAY_NS  # heuristic: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
 """Fraction of the quota below which the finding clears. Lower than `NEARLY_FULL` to prevent flapping."""
@@ -122,7 +129,11 @@ def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _
 
 
 def _imminent_forecast(report: MemberReport, *, is_open: bool) -> _Forecast | None:
-    """Return the forecast if the database will be full soon."""
+    """Return the forecast if the database will be full soon, otherwise None.
+
+    `is_open` means that a space finding is already active. The horizon is then doubled, so that the finding does not
+    flap.
+    """
     latest = report.measurements[-1]
     margin = 2 if is_open else 1
     used_bytes = latest.used_bytes or 0
@@ -307,7 +318,10 @@ def find_space_shortage(context: RuleContext, rule: str) -> Iterator[Finding]:
 
 
 def _is_urgent(context: RuleContext, report: MemberReport) -> bool:
-    """Return whether the database has stayed almost full without a NOSPACE alarm, which raises its own alert."""
+    """Return whether the database has stayed almost full for `_URGENT_NS`.
+
+    Return False during a NOSPACE alarm, because the alarm raises its own alert.
+    """
     latest = report.measurements[-1]
     earlier = [usage for usage in report.trend if usage.at_ns <= latest.at_ns - _URGENT_NS]
     if not earlier:

@@ -146,7 +146,7 @@ class NatsConnection:
         """Return the NATS client, after checking that it is connected.
 
         Raises:
-            ConnectionResetError: The client is disconnected, and would send messages late, after reconnecting.
+            ConnectionResetError: The client is disconnected. Using it would buffer messages and send them late.
         """
         if not self.client.is_connected:
             raise ConnectionResetError("not connected")

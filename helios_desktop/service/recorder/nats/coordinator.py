@@ -37,7 +37,10 @@ EXPIRY_S: Final = 5.0
 _ELECTION_S: Final = 15.0
 """Grace period for a JetStream leader election. Longer write failures are reported as a problem."""
 _LISTENING_STEPS: Final = 25
-"""Number of sleeps spent discovering peers at startup. Unlike a deadline, a count cannot run out on a busy loop."""
+"""Number of short sleeps at startup, during which this recorder discovers its peers.
+
+A count is used because a deadline could expire before a busy event loop has processed the peers' messages.
+"""
 _KEY_TTL_S: Final = 60.0
 _STOP_S: Final = 3.0
 _MAX_RECORDERS: Final = 2_000
@@ -269,7 +272,10 @@ class Coordinator:
             await asyncio.sleep(started_s + RENEWAL_S - time.monotonic())
 
     async def _keep_buckets(self) -> None:
-        """Recreate missing buckets until cancelled. Runs separately from renewals because it can take seconds."""
+        """Recreate missing NATS buckets until cancelled.
+
+        This can take seconds, so it runs as a separate task that cannot delay the renewal of this recorder's presence.
+        """
         while True:
             try:
                 for bucket in (self.alerts, self._recorders):

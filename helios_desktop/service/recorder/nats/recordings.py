@@ -36,16 +36,25 @@ _HOURS: Final = 24
 _MAX_BYTES: Final = 256 * 1024 * 1024
 _PERIOD_S: Final = 20.0
 _SLACK_NS: Final = 3 * NS
-"""Longest pause that does not count as a gap. Monitors record a tick every second."""
+"""Longest interval between recorded observations that does not count as a gap.
+
+A running monitor records a tick every second, so a longer interval means that recording was interrupted.
+"""
 _SLOT_NS: Final = 10 * NS
-"""Length of a time slot. A reachable cluster sends data at least once per slot."""
+"""Length of the time slots in which recordings from different recorders are compared.
+
+A reachable cluster sends data at least once per slot, so a slot without data means that the cluster was unreachable.
+"""
 _CORRUPTION_ERRORS: Final = (BadObjectMetaError, *MALFORMED)
 
 _log = logging.getLogger(__name__)
 
 
 class _RecordedSpan(NamedTuple):
-    """A gapless range [since_ns, until_ns) in a recording. `data_slots` holds the slots with data from the cluster."""
+    """A gapless time range [since_ns, until_ns) in the recording at `path`.
+
+    `data_slots` contains the numbers of the time slots (see `_SLOT_NS`) in which the cluster sent data.
+    """
 
     path: Path
     since_ns: int
@@ -63,11 +72,16 @@ class SharedRecordings:
         self._nats = connection
         self._watched: dict[str, Path] = {}
         self._pending: set[tuple[int, str, Path]] = set()
-        """Upload queue. An hour stays queued until it has been read back, since recorders may write concurrently."""
+        """Pending uploads, as (hour, cluster, journal) tuples.
+
+        An hour stays queued until its upload has been read back, because another recorder may overwrite it.
+        """
 
     @contextmanager
     def storing(self, cluster: str, journal: Path) -> Iterator[None]:
-        """Queue each completed hour of the journal for upload while the context is active, and the rest on exit.
+        """Queue each completed hour of the journal for upload while the context is active.
+
+        The current, incomplete hour is queued on exit.
 
         Args:
             cluster: The cluster's name in NATS, from `shared_name`.
@@ -264,7 +278,7 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
 
 
 def _without_missed_slots(spans: Sequence[_RecordedSpan], others: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
-    """Return `spans` minus the slots in which only `others` received data.
+    """Return `spans` without the time slots in which only the spans in `others` have data from the cluster.
 
     A recorder that is partitioned from the cluster keeps recording, so a span may contain no cluster data.
     """
@@ -287,7 +301,11 @@ def _whole_slots(span: _RecordedSpan) -> range:
 
 
 def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
-    """Select non-overlapping parts that cover the spans. Minimize file switches, since each starts a new run."""
+    """Select non-overlapping parts of `spans` that together cover the same time ranges.
+
+    The selection switches between files as rarely as possible, because each switch starts a new run in the merged
+    recording.
+    """
     parts: list[_RecordedSpan] = []
     while spans:
         since_ns = min(span.since_ns for span in spans)
@@ -300,7 +318,10 @@ def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
 
 
 def _join(own: Sequence[_RecordedSpan], stored: Sequence[_RecordedSpan], target: Path) -> bool:
-    """Merge the spans into a new file, using only `own` if `stored` is corrupt. Return False if there is no data."""
+    """Merge spans from the local journal (`own`) and from NATS (`stored`) into the new file `target`.
+
+    If the data from NATS is corrupt, only the local spans are used. Returns False if there is no data to write.
+    """
     created_ns = time.time_ns()
     paths = list[Path]()
     try:

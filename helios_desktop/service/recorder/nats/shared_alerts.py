@@ -24,7 +24,10 @@ from helios_protocol.timestamps import NS
 from helios_system.tasks import error_name, in_background
 
 _MAX_AHEAD_NS: Final = 366 * 86_400 * NS
-"""Maximum accepted future offset of a timestamp. Generous, so that alerts from a skewed clock still get resolved."""
+"""Maximum time by which a timestamp in a shared alert may lie in the future.
+
+The limit is generous so that alerts from a recorder with a skewed clock are still accepted, and can be resolved.
+"""
 _WRITE_S: Final = 1.0
 _MAX_CHARACTERS: Final = 20_000
 _decoder: Final[msgspec.json.Decoder[NotificationLog]] = msgspec.json.Decoder(NotificationLog)
@@ -158,8 +161,8 @@ def outdated_entries(own: NotificationLog, shared: NotificationLog) -> Notificat
         shared: The notification log in NATS.
 
     Returns:
-        The entries of `own` that `shared` lacks although it has at least `KEPT_ENTRIES` newer finished entries. They
-        are marked as resolved and delivered, to be merged into `own`.
+        The pruned entries, marked as resolved and delivered, for the caller to merge into `own`. An entry counts as
+        pruned if it is missing from `shared`, and `shared` has at least `KEPT_ENTRIES` newer finished entries.
     """
     finished = [entry.active.since_ns for entry in shared.values() if is_finished(entry)]
     found: NotificationLog = {}

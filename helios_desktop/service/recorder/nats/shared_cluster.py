@@ -28,7 +28,10 @@ from helios_protocol.timestamps import EpochNs
 from helios_system.tasks import Tasks
 
 WARM_S: Final = 15.0
-"""Warm-up time that some rules need to detect a fault. During a handover, both recorders monitor for this long."""
+"""Time for which a cluster must be monitored before all rules can detect an existing fault.
+
+When a cluster is reassigned, the previous recorder therefore keeps monitoring it for this long.
+"""
 LINGER_S: Final = 30.0
 """Time to keep monitoring after the last client disconnects, in case it reconnects."""
 _OVERVIEW_S: Final = 3.0
@@ -116,7 +119,8 @@ class SharedCluster(ObservedCluster):
     def is_mine(self) -> bool:
         """Whether this recorder evaluates the cluster's alerts. True from assignment until handover completes.
 
-        Also True for a standby without the lease. False if the cluster is monitored only for local clients.
+        Also True for a standby recorder, which evaluates alerts but does not send them. False if the cluster is
+        monitored only for local clients.
         """
         return self._runs("alerts")
 
@@ -131,9 +135,10 @@ class SharedCluster(ObservedCluster):
         return WatchQuality(has_data, time.monotonic() - self._mine_since_s > WARM_S)
 
     def resume(self) -> None:
-        """Claim the cluster if its on-disk notification log has alerts whose resolution has not been delivered.
+        """Assign the cluster to this recorder if an earlier run left unfinished alerts in the notification log.
 
-        Call this at startup, because the other recorders may not know about these alerts.
+        An alert is unfinished until its resolution has been delivered. Call this at startup, because the other
+        recorders may not know about these alerts.
         """
         if Notifier(lambda: self.alert_settings, self._log_path).unfinished_kinds:
             self.is_assigned = True
@@ -185,7 +190,7 @@ class SharedCluster(ObservedCluster):
     def readiness(self) -> ClusterReadiness:
         """Return the checks of `ObservedCluster.readiness`, plus whether NATS is available.
 
-        Once the coordinator has started, the result has no checks unless `is_mine`.
+        After startup, the result has no checks if this recorder is not responsible for the cluster (see `is_mine`).
         """
         if not (self.is_mine or self._coordinator.is_starting):
             return _NOT_MINE[self._monitor is not None]

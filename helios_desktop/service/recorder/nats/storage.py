@@ -59,7 +59,8 @@ def unpack(data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
 class Bucket:
     """A JetStream key-value bucket. Methods may raise any of `FAILURES`.
 
-    Unlike nats-py's `KeyValue`, it can write before JetStream has responded: subscribers of `subjects` get the value.
+    Unlike nats-py's `KeyValue`, this class does not need a response from JetStream before it can write. Subscribers to
+    `subjects` therefore receive new values even while JetStream is unavailable.
 
     Args:
         connection: The NATS connection.

@@ -173,7 +173,10 @@ class SimulatedNode:
                 sender.connection_refused(message)
 
     def _drop_old_applied(self, now: float) -> None:
-        """Trim `_applied` so that its first item holds the index that a slow disk would have applied by now."""
+        """Discard outdated (time, applied index) pairs from `_applied`.
+
+        A slow disk is simulated by reporting the applied index from `disk_delay_s` ago, which is then the first item.
+        """
         applied = self._applied
         while len(applied) > 1 and applied[1][0] <= now - self.disk_delay_s:
             applied.popleft()

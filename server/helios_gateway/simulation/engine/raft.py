@@ -399,13 +399,21 @@ class Raft:
         self._environment.send(VoteReply(self.id, request.sender, storage.term, request.request_id, is_granted))
 
     def _has_active_leader(self, now: float) -> bool:
-        """Return whether to ignore elections, so that a removed server cannot disrupt the cluster (thesis, 4.2.3)."""
+        """Return whether this server is the leader or has recently heard from a leader.
+
+        Such a server ignores elections, so that a removed server cannot disrupt the cluster (Raft thesis, 4.2.3).
+        Always False if `check_quorum` is disabled.
+        """
         if not self._settings.check_quorum:
             return False
         return self.leader_state is not None or now - self._last_leader_contact_s < self._settings.election_min_s
 
     def _can_grant_vote(self, request: RequestVote) -> bool:
-        """Return whether we have not voted for another candidate and this candidate's log is up to date (5.4.1)."""
+        """Return whether this server may vote for the requesting candidate.
+
+        The server must not have voted for another candidate in this term, and the candidate's log must be at least as
+        up to date as the server's (Raft paper, section 5.4.1).
+        """
         log = self.storage.log
         is_up_to_date = (request.last_term, request.last_index) >= (log.last_term, log.last_index)
         return self.storage.voted_for in ("", request.sender) and is_up_to_date
@@ -656,7 +664,10 @@ class Raft:
             self._update_configuration()
 
     def _index_before_term_of(self, index: int) -> int:
-        """Return the last index before the conflicting term, so that the leader can skip all of it (section 5.3)."""
+        """Return the last log index before the term of the conflicting entry at `index`.
+
+        This lets the leader skip the whole term instead of retrying one entry at a time (Raft paper, section 5.3).
+        """
         log = self.storage.log
         term = log.term_at(index)
         while index > self.commit_index and log.term_at(index) == term:

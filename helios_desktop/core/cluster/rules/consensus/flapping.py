@@ -67,7 +67,10 @@ def _unexplained_times_ns(context: RuleContext, elections: list[LeadershipSpan])
 
 
 def _is_partitioned(context: RuleContext, at_ns: int) -> bool:
-    """Return whether a member was partitioned at `at_ns`, which causes elections because it keeps raising the term."""
+    """Return whether any member was partitioned at `at_ns`.
+
+    A partitioned member keeps raising the term, so it explains the elections around that time.
+    """
     partitions = (
         span for span in context.state.recent_findings if span.cause == "partitioned" and not span.is_probable
     )
@@ -75,7 +78,10 @@ def _is_partitioned(context: RuleContext, at_ns: int) -> bool:
 
 
 def _has_stopped(context: RuleContext, old: LeadershipSpan, new: LeadershipSpan) -> bool:
-    """Return whether the old leader stopped around the election. It may transfer leadership just before exiting."""
+    """Return whether the old leader stopped around the time of the election.
+
+    A stop shortly after the election also counts, because a leader may transfer leadership just before it exits.
+    """
     observer = context.evidence.observers.get(old.leader)
     if old.leader not in context.members:
         return True

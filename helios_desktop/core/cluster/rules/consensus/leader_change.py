@@ -14,7 +14,7 @@ from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.text_utils import as_sentence
 from helios_protocol.timestamps import NS
 
-_RECENT_NS: Final = 7 * NS  # heuristic: writes pause a few seconds before the election
+_RECENT_NS: Final = 7 * NS  # heuristic: writes pause a few seconds before an election
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

@@ -36,7 +36,10 @@ def _writes_text(context: RuleContext) -> str:
 
 
 def _detail(context: RuleContext) -> str:
-    """Return the phrase that follows “node1 has”, avoiding “no leader” if any member claims leadership."""
+    """Describe why the responding members cannot write, as a phrase that completes “node1 has …”.
+
+    The phrase “no leader” is not used if any member claims leadership.
+    """
     evidence = context.evidence
     claimants = [node for node, observer in evidence.valid_observers.items() if observer.report.has_role(Role.LEADER)]
     if any(evidence.can_commit(node) is False for node in claimants):

@@ -14,7 +14,8 @@ from helios_desktop.core.model.health import Finding
 
 def _find(context: RuleContext) -> Iterator[Finding]:
     nodes = set(context.evidence.duplicates)
-    # Both may be followers for a while, which looks like one member with two addresses.
+    # Keep an earlier finding alive while both processes are connected. They may both be followers for a while, and then
+    # look like one member with two addresses.
     observers = context.state.observers.values()
     claims = Counter(observer.node for observer in observers if observer.connection.phase not in NOT_CONNECTED)
     nodes.update(node for node, count in claims.items() if node and count > 1 and context.recent(node, "duplicate_id"))

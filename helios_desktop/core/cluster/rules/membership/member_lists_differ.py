@@ -13,7 +13,10 @@ from helios_desktop.core.model.text_utils import members_text
 from helios_protocol.timestamps import NS
 
 _GRACE_NS: Final = 6 * NS
-"""Grace period, chosen because the member list may be polled less often than the status."""
+"""Time for which member lists may differ before the rule fires.
+
+The list may be polled less often than the status, so a change is not seen on all members at once.
+"""
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

@@ -73,7 +73,8 @@ def _changes_text(context: RuleContext, member_changes: Iterable[MemberChange], 
 def _mark(context: RuleContext, change: MemberChange, number: int) -> Clue:
     """Create the timeline marker for a membership change.
 
-    A new member's name is only known once it has started, so that marker has a higher value and replaces the first.
+    A new member's name is only known once it has started. Its marker then gets a higher `Clue.value`, so that it
+    replaces the earlier marker without the name.
     """
     member = context.state.members.get(change.node)
     return Clue(

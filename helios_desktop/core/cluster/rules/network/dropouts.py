@@ -7,8 +7,11 @@ from helios_desktop.core.model.member_report import Role
 from helios_protocol.timestamps import NS, EpochNs
 
 DROPOUTS_NS: Final = 20 * NS
-"""Window for counting dropouts. At 25% packet loss, an etcd member dropped out about every 5 s in our tests."""
-_MAX_SPANS: Final = 40  # two changes per second
+"""Window for counting how often a follower briefly loses its leader.
+
+In our tests at 25% packet loss, an etcd member did so about every 5 s, so the window covers several dropouts.
+"""
+_MAX_SPANS: Final = 40  # enough for two role changes per second throughout `DROPOUTS_NS`
 
 
 def dropouts_ns(context: RuleContext, node: str) -> list[EpochNs]:

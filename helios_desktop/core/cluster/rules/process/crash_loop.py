@@ -15,7 +15,10 @@ from helios_desktop.core.model.thresholds import CRASH_LOOP_NS, CRASH_LOOP_RESTA
 from helios_protocol.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS
-"""Minimum uptime that ends a crash loop. Extended to twice the mean restart interval, up to `RESTART_PAUSE_NS`."""
+"""Minimum uptime after which a crash loop is considered over.
+
+A slow loop needs twice its mean restart interval instead, but no more than `RESTART_PAUSE_NS`.
+"""
 
 
 def find_loops(context: RuleContext, needed: int = CRASH_LOOP_RESTARTS) -> Iterator[Finding]:

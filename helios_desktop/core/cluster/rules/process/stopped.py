@@ -74,7 +74,10 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 
 
 def _is_retrying(context: RuleContext, node: str, observer: ObserverState) -> bool:
-    """Return whether a reconnection attempt is in progress, in which case the previous result still applies."""
+    """Return whether the monitor is reconnecting to a member that it recently found to be stopped.
+
+    The member still counts as stopped until the attempt finishes.
+    """
     connection = observer.connection
     is_connecting = connection.phase not in {*RECEIVING, Phase.BACKOFF} and connection.cause not in _SILENT
     return is_connecting and context.recent(node, "stopped") is not None
