@@ -32,7 +32,7 @@ from functools import partial
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QLabel
 from helios_desktop.cli.main import main
-from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app import startup
 
 def print_banner(window):
     if window.panels.banner.isVisible() and window.start_page.isVisible():
@@ -42,7 +42,7 @@ def print_banner(window):
 def opened(window):
     QTimer(window, interval=50, timeout=partial(print_banner, window)).start()
 
-desktop.run = partial(desktop.run, opened=opened)
+startup.run = partial(startup.run, opened=opened)
 sys.exit(main())
 """
 

@@ -210,7 +210,7 @@ PRINT_HEADLINE_AND_FONTS = """
 import sys
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
-from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app import startup
 from functools import partial
 from helios_desktop.cli.main import main
 
@@ -222,7 +222,7 @@ def opened(window):
     print(window.start_page.headline[0])
     QTimer.singleShot(200, lambda: print_fonts(window))
 
-desktop.run = partial(desktop.run, opened=opened)
+startup.run = partial(startup.run, opened=opened)
 main(sys.argv[1:])
 """
 

@@ -31,7 +31,7 @@ tune()
 from helios_desktop.cli.commands.window import load_window
 load_window()
 from PySide6.QtCore import QTimer
-from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app import startup
 from functools import partial
 from helios_desktop.cli.main import main
 from helios_desktop.qt.graphs import time_range
@@ -50,7 +50,7 @@ def opened(window):
         QTimer.singleShot(int(seconds) * 1000, report)
     QTimer.singleShot(int(settled_s) * 1000, measure)
 
-desktop.run = partial(desktop.run, opened=opened)
+startup.run = partial(startup.run, opened=opened)
 sys.exit(main(arguments))
 """
 

@@ -46,7 +46,7 @@ tune()
 from helios_desktop.cli.commands.window import load_window
 load_window()
 from PySide6.QtCore import QEvent, QObject, QTimer
-from helios_desktop.qt.app import desktop
+from helios_desktop.qt.app import startup
 from functools import partial
 from helios_desktop.cli.main import main
 
@@ -83,7 +83,7 @@ def opened(window):
     timer.timeout.connect(look)
     timer.start()
 
-desktop.run = partial(desktop.run, opened=opened)
+startup.run = partial(startup.run, opened=opened)
 sys.exit(main(arguments))
 """
 DEMO = ("--demo",)
