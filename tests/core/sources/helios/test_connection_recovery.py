@@ -30,7 +30,8 @@ from helios_protocol.endpoints import LoginResponse
 from helios_protocol.timestamps import NS
 from tests.core.sources.helios.connection_driver import live
 
-CAUSES = [cause for cause in Cause if cause not in (Cause.NONE, Cause.ASKED, Cause.UNSUPPORTED)]
+LOCAL_CAUSES = (Cause.NONE, Cause.ASKED, Cause.UNSUPPORTED, Cause.UNAPPROVED)
+CAUSES = [cause for cause in Cause if cause not in LOCAL_CAUSES]
 LOGIN_PAGE = Failure(Cause.BAD_CREDENTIALS, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
 FAILURES = st.builds(Failure, st.sampled_from(CAUSES), retry_after_s=st.sampled_from([0, 0, 86_400])) | st.just(
     LOGIN_PAGE
