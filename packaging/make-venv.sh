@@ -51,7 +51,7 @@ fi
 # Installs are additive. Each purpose saves its lock file in the environment to mark it as installed.
 part=$venv/$purpose$qt.lock
 if [ ! -f "$part" ]; then
-    printf '%s' "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. This can take two minutes, once "
+    printf '%s' "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. The first run can take two minutes "
     [ -n "$qt" ] && filter=/dev/null || filter=packaging/without-qt.sed
     compile=--compile
     case $purpose in

@@ -155,7 +155,7 @@ def _choose_format(name: str | None, path: Path) -> Format:
     metavar="KIND",
     type=click.Choice([*(kind.value for kind in RowKind), "all"]),
     callback=_read_kinds,
-    help=f"Row kinds (repeatable): {', '.join(RowKind)} or all. Default: all but periodic and steps.",
+    help=f"Row kinds (repeatable): {', '.join(RowKind)} or all. Default: all but periodic and steps (minor events).",
 )
 @click.option("--text", default="", callback=_check_filter, help="Export only rows matching this timeline filter.")
 @shared.periodic

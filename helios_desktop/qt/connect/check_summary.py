@@ -54,7 +54,7 @@ _OTHER_KIND: Final = "If it is not Helios, choose its kind above."
 _ADVICE: Final = {
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key.",
     Diagnosis.CLIENT_CERTIFICATE_EXPIRED: "Renew it.",
-    Diagnosis.UNKNOWN_ISSUER: "Set the file of that CA.",
+    Diagnosis.UNKNOWN_ISSUER: "Specify that CA's certificate.",
     Diagnosis.WRONG_SERVER_NAME: "Connect to one of these, or set it as the TLS name.",
     Diagnosis.CA_EXPIRED: "Renew the CA, and replace the CA file.",
     Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://.",

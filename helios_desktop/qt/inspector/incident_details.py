@@ -105,7 +105,7 @@ class IncidentDetails(DetailsPage):
         if is_open:
             body += advice
         body += section("What happened", numbered(marks))
-        body += section("Graphs that explain it", lines(graphs, 48))
+        body += section("Related graphs", lines(graphs, 48))
         body += self._connectivity(description, is_open=is_open)
         body += section("Evidence", *self._evidence(description.evidence), cited("", shorten(description.why)))
         if not is_open:

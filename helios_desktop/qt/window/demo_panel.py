@@ -291,7 +291,7 @@ class DemoPanel(QWidget):
         self._add("add", "Add node", partial(self._send, [{"fault": "add"}]), half="right")
         self._add("speed", "", self._change_speed, "Speed of the simulated cluster's clock")
 
-        self._add_heading(make_note("Other clients can connect to it:"))
+        self._add_heading(make_note("Demo gateway address:"))
         self._grid.addWidget(self.address, self._grid.rowCount(), 0, 1, _COLUMNS)
         self._add("address", "Copy address", partial(self._copy, "url"), half="left")
         self._add("password", "Copy password", partial(self._copy, "password"), "For the user admin", half="right")

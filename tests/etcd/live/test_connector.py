@@ -71,7 +71,7 @@ async def test_failure_of_the_proxy_says_nothing_about_the_member(monkeypatch: p
     async with running_proxy(1, "ada:secret") as (_proxy, where):
         monkeypatch.setenv("HTTPS_PROXY", f"http://ada:wrong@{where}")
         message = str((await failure_of(route_to("etcds://one"))).message())
-        assert "(407 Proxy Authentication Required; set by HTTPS_PROXY). The proxy wants its own login" in message
+        assert "(407 Proxy Authentication Required; set by HTTPS_PROXY). The proxy requires its own login" in message
     assert (await failure_of(route_to("etcds://one"))).cause is Cause.PROXY
 
 

@@ -12,7 +12,7 @@ SERVER: Final = "server"
 MEMBER: Final = "member"
 MAX_DETAIL_CHARACTERS: Final = 200
 _BYPASS: Final = (
-    "If a proxy wants its own login, such as single sign-on, use an address or a tunnel that bypasses it, or ask its "
+    "If a proxy requires its own login, such as single sign-on, use an address or tunnel that bypasses it, or ask its "
     "administrator for an exception."
 )
 _LOG_IN_AGAIN: Final = "Use a new token, or log in with a username and a password."
@@ -123,7 +123,7 @@ MESSAGES: Final = {
         "rate limit exceeded",
     ),
     Cause.UPDATE_NEEDED: FailureTemplate(
-        "This program is older than the recorder",
+        "Helios Desktop is older than the recorder",
         "Update Helios Desktop on this machine. Until then, use the recorder's web page.",
     ),
     Cause.SILENT: FailureTemplate(
@@ -204,12 +204,12 @@ _DIAGNOSED: Final = {
         "A proxy may not pass on WebSocket upgrades or the token. Configure it for /ws/cluster, or bypass it.",
     ),
     Diagnosis.REPLACED: FailureTemplate(
-        "Something else responds in place of the {server}",
+        "Another server responded instead of the {server}",
         "This address has worked before. If it persists, check that the proxy passes on requests and WebSockets.",
     ),
     Diagnosis.LOGIN_INTERCEPTED: FailureTemplate("A proxy or web server refused the login", _BYPASS),
     Diagnosis.BAD_GATEWAY: FailureTemplate(
-        "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
+        "A proxy cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
     ),
 }
 """Diagnosis-specific messages, used where the cause's generic message would be vague or blame the wrong party."""
@@ -218,7 +218,7 @@ _CLOCK: Final = "Check the clock of this machine, and of the one that issued the
 NEXT_STEPS: Final = {
     Diagnosis.LOCAL_PORT: f"{MESSAGES[Cause.REFUSED].next_step} {_IF_TUNNEL}",
     Diagnosis.PROXY_NEEDS_LOGIN: (
-        "The proxy wants its own login: that variable needs a valid one, as in http://USER:PASSWORD@HOST:PORT."
+        "The proxy requires its own login: add valid credentials to that variable, as in http://USER:PASSWORD@HOST:PORT."
     ),
     Diagnosis.WEB_PAGE: f"{_BYPASS} Otherwise, check the port.",
     Diagnosis.REDIRECTS_TO_TLS: "Connect to that address, with https://.",
@@ -231,7 +231,7 @@ NEXT_STEPS: Final = {
     Diagnosis.CLIENT_CERTIFICATE_REJECTED: (
         "Use one from the CA that the {server} trusts for clients. If it is from that CA, check the {server}'s clock."
     ),
-    Diagnosis.UNKNOWN_ISSUER: "Set the file of that CA (--cacert).",
+    Diagnosis.UNKNOWN_ISSUER: "Specify that CA's certificate (--cacert).",
     Diagnosis.WRONG_SERVER_NAME: "Connect to one of these, or set it as the TLS name (--tls-server-name).",
     Diagnosis.SERVER_CERTIFICATE_EXPIRED: "Renew the certificate of the {server}.",
     Diagnosis.CA_EXPIRED: f"Renew the CA, and replace the CA file. {_RENEWAL}",

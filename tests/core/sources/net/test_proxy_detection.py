@@ -26,7 +26,7 @@ from tests.support.etcd.fake_member import client_of
         (401, "its own login"),
         (403, "its own login"),
         (407, "its own login"),
-        (502, "A proxy on the way cannot reach"),
+        (502, "A proxy cannot reach"),
         (404, "Check"),
     ],
 )
