@@ -76,9 +76,9 @@ __all__ = [
 
 MAX_WAITING: Final = 10_000
 SETTLE_S: Final = 3.0
-"""Maximum time that `connect` waits for the other members after the first status.
+"""Maximum time that `connect` waits for the remaining members to report, once the first status has arrived.
 
-Health is unknown until they report.
+The cluster's health is unknown until they do.
 """
 
 
@@ -163,8 +163,8 @@ async def connect(
 ) -> AsyncIterator[Cluster]:
     """Connect to a cluster and monitor it for the duration of the context.
 
-    Entering the context waits until the cluster's health is known, or for `SETTLE_S` after the first status. If the
-    cluster is down, its health is unknown and `health.detail` describes the state of each address.
+    Entering the context waits until the cluster's health is known, but at most `SETTLE_S` after the first status
+    message. If the cluster is down, its health is unknown and `health.detail` describes the state of each address.
 
     Args:
         source: An address such as localhost:8080, a comma-separated list of addresses, or the name of a saved cluster.

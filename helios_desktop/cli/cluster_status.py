@@ -21,9 +21,10 @@ _COLUMNS: Final[dict[str, NodeValue[Any]]] = {
 }
 """The node table's value columns, by JSON key."""
 _WARM_UP_NS: Final = 6 * NS
-"""Maximum wait for write and latency data after connecting.
+"""Maximum time after connecting to wait for latency samples and for evidence that writes succeed.
 
-Detecting writes requires a gateway's second status, sent after 5 s. Latency also arrives after the first status.
+Neither is available from a gateway's first status message. Detecting writes takes a second message, which arrives 5 s
+later.
 """
 
 
@@ -39,7 +40,7 @@ class ClusterStatus:
 
     Args:
         state: The monitor's state.
-        since_ns: Cutoff time. An address counts as reporting only if its status is newer.
+        since_ns: Addresses that have sent no status after this time are listed in `silent_addresses`.
 
     Attributes:
         health: The cluster's health.
@@ -68,8 +69,8 @@ class ClusterStatus:
     def is_conclusive(self) -> bool:
         """Whether there is enough data to report the cluster's health.
 
-        A critical status is conclusive immediately. A degraded or unknown status usually is not, because an outage may
-        look like either at first.
+        Critical health can be reported immediately. Degraded or unknown health usually needs more data, because it may
+        turn out to be the start of an outage.
         """
         if self.health.level is Health.CRITICAL:
             return True

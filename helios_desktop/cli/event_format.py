@@ -41,7 +41,11 @@ def warn_of_unknown_types(types: frozenset[str] | None, err: TextIO, *, is_live:
 
 
 def line_stream(out: TextIO, *, as_json: bool, colour: bool, is_raw: bool = False) -> TextIO:
-    """Return the output stream to use, bypassing automatic escaping for coloured or raw output."""
+    """Return the stream to write event lines to.
+
+    `out` escapes control characters, which would alter coloured or raw output. In those cases, return the underlying
+    stream instead.
+    """
     return unescaped(out) if is_raw or (colour and not as_json) else out
 
 

@@ -22,7 +22,8 @@ def history_of(name: str, zone: tzinfo | None = None) -> Path | None:
     `name` is a saved cluster's name or a list of addresses. Returns None if the cluster has no recorded history.
 
     Raises:
-        CommandError: A journal that belongs, or may belong, to the cluster is unreadable.
+        CommandError: The cluster's journal is unreadable, or a journal that is too damaged to identify could be this
+            cluster's.
     """
     from helios_desktop.core.monitor import journal_lookup  # noqa: PLC0415 - numpy would delay --help
 

@@ -137,7 +137,10 @@ class MonitorRunner:
 
     @property
     def has_seen_outage(self) -> bool:
-        """Whether the cluster was down at startup, with no error that requires user action."""
+        """Whether the first connection attempt found the cluster down.
+
+        False if connecting failed with an error that the user must fix, such as a wrong password.
+        """
         return self._first_connection.outage is not None and self._first_connection.failure is None
 
     @property

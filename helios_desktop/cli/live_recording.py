@@ -37,7 +37,7 @@ class RecordingResult:
         summary: Summary to print when the command exits.
         lost: Number of observations that could not be saved.
         problem: Reason that recording stopped early, or "".
-        damaged_file: Path that the file was moved to if it was corrupted while recording, otherwise None.
+        damaged_file: New path of the file if it became corrupt and was moved aside, otherwise None.
     """
 
     result: CommandResult

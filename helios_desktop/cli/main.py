@@ -52,7 +52,10 @@ def load_command(name: str) -> click.Command:
 
 
 def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
-    """Raise `click.UsageError` for mistakes that must be found before click parses the arguments."""
+    """Validate the raw arguments before click parses them. Raises `click.UsageError`.
+
+    In particular, reject passwords and tokens here, because click's own error message could echo them.
+    """
     if any(word.partition("=")[0] in _SECRET_OPTIONS for word in args):
         # Click's own error message could echo the secret.
         raise click.UsageError(

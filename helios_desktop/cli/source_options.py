@@ -79,8 +79,8 @@ class ResolvedSource:
     ) -> "tuple[ResolvedSource, TimeRange]":
         """Replace a cluster source with its recorded history, unless `--for` requests live data.
 
-        A missing history is an error if `is_required` or a time range is given. The message ends with `live_hint`.
-        See `resolve_history` for other errors.
+        A cluster without history normally stays a live source. If `is_required` is set or a time range is given,
+        `CommandError` is raised instead, with `live_hint` as advice. See `resolve_history` for other errors.
 
         Returns:
             The source and time range. Relative times such as `12h` count back from now, not from the history's end.

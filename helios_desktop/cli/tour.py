@@ -146,7 +146,7 @@ class _Failover:
         raise DemoError(f"Timed out waiting for {goal}. {self._monitor.state.health.text}")
 
     def _print_new_rows(self) -> None:
-        """Print the timeline's new rows, and a fault's row again when it ends."""
+        """Print the timeline's new rows. An ongoing fault is printed a second time when it ends."""
         monitor = self._monitor
         self._timeline.update(self._feed.take(monitor.log, monitor.state, monitor.now_ns()))
         for row, _event in self._timeline.with_events(self._live_rows):

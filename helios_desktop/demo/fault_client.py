@@ -15,7 +15,7 @@ from helios_protocol.messages import Malformed
 from helios_system.sockets import client_socket
 
 FAULT_TIMEOUT_S: Final = 60.0
-"""HTTP request timeout. Generous, because only an overloaded machine can delay the in-process gateway."""
+"""HTTP request timeout. It is long because the gateway runs in-process, so a delay only means a busy machine."""
 
 
 @dataclass

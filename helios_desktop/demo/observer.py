@@ -14,7 +14,8 @@ from helios_protocol.timestamps import EpochNs, format_timestamp
 class SimulationObserver:
     """Adapter that converts a simulated cluster's messages to observations.
 
-    The observations use epoch 0 and have no sequence numbers, so that a real connection can take over afterwards.
+    The observations have connection number (`epoch`) 0 and no sequence numbers, so that a real connection can take over
+    afterwards.
 
     Args:
         cluster: The cluster to observe. A node's events are forwarded once `send_status` has been called for it.
@@ -34,7 +35,8 @@ class SimulationObserver:
     def send_status(self, node: str) -> None:
         """Emit a node's `status` message, or an `error` message if the node is stopped.
 
-        The first call for a node also reports a live connection beforehand and starts forwarding the node's events.
+        On the first call for a node, the message is preceded by an observation that the connection is live. From then
+        on, the node's events are forwarded too.
         """
         if node not in self._nodes:
             self._nodes.add(node)

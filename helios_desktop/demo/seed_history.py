@@ -13,7 +13,10 @@ from helios_protocol.timestamps import NS, EpochNs
 SEED_HISTORY_S: Final = 300
 """Length of the seeded history, chosen to fill the graphs' five-minute range."""
 CRASH_S: Final = 160
-"""Offset of the leader crash in the history. The crash stays visible in the graphs for this long after startup."""
+"""Seconds from the start of the history to the leader crash.
+
+The history fills the graphs' time range, so the crash scrolls out of view this long after startup.
+"""
 RESTART_S: Final = 185
 SLOW_S: Final = 215
 _FAST_S: Final = 250
@@ -24,7 +27,7 @@ _TICK_AT_S: Final = 2
 """Offset of the tick within each period."""
 _UPTIME_PERIOD_S: Final = 10
 _SETTLED_S: Final = 10
-"""Time before and after the crash and the restart during which a tick is emitted every second."""
+"""Time on either side of the crash and the restart in which ticks occur every second, not every `_PERIOD_S`."""
 
 
 class DemoHistory:
@@ -44,7 +47,8 @@ class DemoHistory:
     Attributes:
         since_ns: Start time of the history.
         cluster: The simulated cluster. It stays paused until `observations` is exhausted.
-        observations: A single-use iterator over the history that `catch_up` has not yielded, oldest first.
+        observations: A single-use iterator over the history, oldest first. It skips any observations already consumed
+            through `catch_up`.
     """
 
     def __init__(

@@ -105,7 +105,10 @@ DISTRIBUTIONS: Final = (
         metrics=(MetricsPort(9090, is_encrypted=False),),
     ),
 )
-"""Known distributions. If none matches, as with the Debian package, `DEFAULT_PORT` without TLS is assumed."""
+"""Known distributions.
+
+Other installations, such as the Debian package, are assumed to listen on `DEFAULT_PORT` without TLS.
+"""
 
 METRICS_PORTS: Final = tuple(dict.fromkeys(port for distribution in DISTRIBUTIONS for port in distribution.metrics))
 """Metrics ports to try if the distribution is unknown."""

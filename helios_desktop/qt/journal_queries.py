@@ -30,7 +30,8 @@ class JournalQueries:
 
         Raises:
             sqlite3.Error: `close` was called, or SQLite cannot read the file.
-            OSError: The file is missing or inaccessible. Catch `FAILURES`, which also covers a damaged journal.
+            OSError: The file is missing or inaccessible. Callers should catch the `FAILURES` tuple, which includes both
+                of these errors and the errors from a damaged journal.
         """
         if self._is_closed:  # a late repaint would otherwise reopen the file and leak it
             raise sqlite3.ProgrammingError("the file is closed")
@@ -63,7 +64,8 @@ async def read_journal(path: Path, query: Callable[[JournalReader], T]) -> T | N
         query: A function to call with the file's reader.
 
     Returns:
-        The query result, or None if the file cannot be read. The timeline panel reports such errors.
+        The query result, or None if the file cannot be read. Callers need not report an unreadable file, because the
+        timeline panel already does.
     """
 
     def read() -> T | None:

@@ -118,7 +118,7 @@ class LiveSettings(QObject):
 
         Args:
             path: The setting's key path, such as `("window", "theme")`.
-            value: The new value. The default value removes the setting from the file.
+            value: The new value. If it equals the default, the setting is removed from the file.
 
         Raises:
             SettingsError: The value is invalid, or the file cannot be changed. The settings are left unchanged.

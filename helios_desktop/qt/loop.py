@@ -60,7 +60,7 @@ def run(
 
     Args:
         main: The main coroutine function, which returns the exit code. Cancelled if the display is lost.
-        app: The application. Closing its last window no longer quits it.
+        app: The Qt application. This function stops it from quitting when its last window closes.
         exit_signals: The signals that cancel `main`, which then has `EXIT_DEADLINE_S` to clean up.
 
     Returns:

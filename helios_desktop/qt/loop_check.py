@@ -16,7 +16,9 @@ _TIMEOUT_S: Final = 10.0
 
 
 def check_loop() -> None:
-    """Receive a line over a loopback connection on the Qt event loop. No other loop may be running in this thread.
+    """Check that sockets work on the Qt event loop by sending a line of text over a loopback connection.
+
+    No other event loop may be running in this thread.
 
     Raises:
         OSError: Loopback connections are not allowed, or the line did not arrive in time.

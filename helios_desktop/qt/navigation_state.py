@@ -28,7 +28,7 @@ class ShownIncident(NamedTuple):
     """An incident that the user has opened.
 
     Attributes:
-        incident: The version of the incident that was opened.
+        incident: A snapshot of the incident, taken when the user opened it.
         last_ns: When the incident was last detected, if its end was not recorded.
     """
 
@@ -50,8 +50,9 @@ class NavigationState:
         incident_range_s: The range around an incident. Overrides `range_s` for the graphs only, so that the timeline
             does not change while the user steps through its rows.
         node: The ID of the node that the graphs and timeline are filtered by.
-        row: The selected timeline row, or a synthetic row for a graph sample or raw message.
-        origin: The series or message behind a synthetic row, or None for a timeline row.
+        row: The selected timeline row. A selected graph sample or raw message is not in the timeline, so it is
+            represented by a placeholder row.
+        origin: The graph series or raw message that a placeholder `row` represents, or None for a real row.
         incident: The incident shown on the *Why?* page instead of the current health status.
         page: The side panel page, or None if the panel is closed.
         enlarged: The graph key or pane that fills the graph area, if any.
@@ -135,7 +136,10 @@ class NavigationState:
     # Side panel
 
     def with_page(self, page: SidePage | None) -> Self:
-        """Open a side panel page, replacing any incident. Pass None to close the panel and clear its node and row."""
+        """Open a side panel page and deselect any incident.
+
+        Pass None to close the panel, which also deselects the node and the timeline row.
+        """
         if page is None:
             return replace(self, page=None, incident=None, node=None).with_row(None)
         return replace(self, page=page, incident=None, node=None if page == "why" else self.node)
@@ -161,7 +165,10 @@ class NavigationState:
         return replace(self.with_row(row), incident=None if is_other_incident else self.incident)
 
     def with_incident(self, incident: ShownIncident, row: Row | None = None) -> Self:
-        """Open an incident and select `row`. All graph lines are restored, since any of them may be relevant."""
+        """Open an incident and select `row`.
+
+        Graph lines that the user had hidden are shown again, since they may be relevant to the incident.
+        """
         return replace(self.with_page("why").with_row(row), incident=incident, isolated={})
 
     # Graphs

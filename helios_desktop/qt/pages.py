@@ -76,7 +76,10 @@ def source_of(shown: TopLevelView) -> Monitor | Replay | None:
 
 
 def is_same_cluster(source: ClusterSource | None, other: ClusterSource | None) -> bool:
-    """Return whether two sources share the same history, such as monitors from before and after a new login."""
+    """Return whether two sources share the same cluster history.
+
+    For example, logging in again creates a new monitor for the same cluster.
+    """
     if source is None or other is None or source.recording_path != other.recording_path:
         return False
     return source.recording_path is not None or source.config == other.config

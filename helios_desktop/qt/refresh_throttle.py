@@ -16,7 +16,10 @@ from helios_protocol.message_types import PERIODIC_TYPES
 FRAME_MS: Final = 100
 QUIET_MS: Final = 200
 COALESCE_MS: Final = 80
-"""Delay for coalescing a burst of messages that follows `QUIET_MS` of inactivity."""
+"""Delay before a requested refresh if the previous refresh was more than `QUIET_MS` ago.
+
+The delay lets a single refresh handle a whole burst of messages.
+"""
 AGE_MS: Final = 1040
 """Refresh interval when no messages arrive, so that the displayed age of the data keeps advancing.
 
@@ -25,13 +28,16 @@ Slightly longer than an idle cluster's one-second message interval, to avoid ref
 STABLE_MS: Final = 2_500
 """Refresh interval for batching periodic messages while the cluster is stable."""
 MAX_DEFERRED: Final = 40
-"""Maximum number of periodic messages to defer. Exceeding it is unusual and triggers a refresh."""
+"""Maximum number of periodic messages that may wait for the next scheduled refresh.
+
+A larger backlog is unusual, so the next message triggers an early refresh.
+"""
 STALL_MS: Final = 300
 """Refresh delay above which the GUI is logged as unresponsive."""
 _BACKOFF_FACTOR: Final = 4
 """Length of the pause after a slow refresh, as a multiple of the time that the refresh took.
 
-A refresh is slow if it exceeds `STALL_MS`. Part of the pause is spent on painting.
+A refresh is slow if it exceeds `STALL_MS`. The pause leaves the event loop time to paint and to serve the connections.
 """
 _MAX_BACKOFF_MS: Final = 10_000
 """Maximum pause after a slow refresh.
@@ -44,9 +50,11 @@ _log = logging.getLogger(__name__)
 class RefreshThrottle(QObject):
     """Scheduler that coalesces updates into rate-limited panel refreshes.
 
-    Each panel's `refresh` callback runs on new data, and every `AGE_MS` or `STABLE_MS` to update displayed ages. It
-    must be cheap if nothing has changed. It is not called while the panel is hidden or the window is minimised; all
-    panels are refreshed when the window is shown again.
+    Panels are refreshed when new data arrives. To keep text such as "5 s ago" current, they are also refreshed every
+    `AGE_MS`, or every `STABLE_MS` while `can_wait` returns True. A refresh must therefore be cheap if nothing has
+    changed.
+
+    Hidden panels are skipped. Refreshing stops while the window is minimised, and resumes when it is shown again.
 
     Args:
         window: The window that contains the panels and owns the throttle.

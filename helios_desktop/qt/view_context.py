@@ -50,8 +50,8 @@ class ViewContext(QObject):
     Attributes:
         navigator: The navigation controller.
         description: The displayed incident's description, if any. Set it with `show_description`.
-        periods: The `Timeline.periods` of the displayed cluster, or None until loaded.
-        elections: The `Timeline.elections` of the displayed cluster.
+        periods: The cluster's faults, outages, gaps, lost connections and latency spikes, or None until loaded.
+        elections: One timeline row per election in the cluster, naming its winner.
     """
 
     source_changed = Signal()
@@ -180,7 +180,8 @@ class ViewContext(QObject):
         """Set `description`, and emit `incident_changed` and `description_changed` as needed.
 
         Args:
-            description: The description of the opened incident, or else of the headline's incident, or None.
+            description: The incident to display, or None. This is the incident that the user opened, falling back to
+                the incident named in the health headline.
         """
         before = self.description
         self.description = description
@@ -313,8 +314,9 @@ class ViewContext(QObject):
     def is_stable(self) -> bool:
         """Whether the cluster is stable, so that no displayed duration needs updating every second.
 
-        All connections must be working, and the cluster must have been healthy for at least a minute or since an
-        unknown time. Unknown health counts as healthy if there is a leader.
+        A cluster is stable if all connections work and it has been healthy for at least a minute. The one-minute
+        minimum is waived if the start of the healthy period is unknown. A cluster with a leader but `UNKNOWN` health
+        counts as healthy.
         """
         health = self.latest_health
         now_ns = self.end_ns

@@ -46,8 +46,9 @@ class Overview:
         rows: The initial incidents.
 
     Attributes:
-        unread: Journal to load earlier incidents from, or None. Set by the caller. Loaded in the background on the next
-            `rows` or `describe` call, so it is read only if a page is open.
+        unread: Path of a journal whose incidents have not been loaded yet, or None. The caller sets it, and the next
+            `rows` or `describe` call starts loading it in the background. This avoids reading the journal until someone
+            opens the web page.
     """
 
     def __init__(self, name: str, environment: str, rows: Iterable[IncidentRow] = ()) -> None:

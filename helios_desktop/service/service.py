@@ -226,7 +226,7 @@ class GatewayService:
                 shown = status
 
     async def _ping_watchdog(self, period_s: float) -> None:
-        """Notify the watchdog while the event loop and the cluster are running."""
+        """Ping the systemd watchdog every `period_s` seconds, skipping pings while the liveness check fails."""
         while True:
             if self._gateway.health.is_alive():
                 self._notifier.send(WATCHDOG=1)

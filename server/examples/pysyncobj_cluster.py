@@ -175,7 +175,10 @@ class Node:
         return {"current_uptime": uptime, "total_sessions": self.session, "total_uptime": None}
 
     def state_changed(self, old: int, new: int) -> None:
-        """Publish a role change. PySyncObj calls this from its thread, just before a candidate increments its term."""
+        """Publish a role change. Called from PySyncObj's thread.
+
+        A new candidate has not incremented its term yet at this point, so the published term is one higher.
+        """
         TimedTransport.by_address = {}  # round trips from an earlier leadership are obsolete
 
         term = self.raft.raftCurrentTerm

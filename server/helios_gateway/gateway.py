@@ -203,7 +203,7 @@ class Gateway:
 
     Attributes:
         cluster: The first cluster, which is also served without a prefix.
-        hub: The hub of the first cluster.
+        hub: The hub that sends the first cluster's messages to its WebSocket clients.
         access: The access policy, whose rules can be replaced.
         metrics: The counters for `/metrics`.
         client_limits: The limits that all ports share.

@@ -55,7 +55,7 @@ class DataKeys(Struct, frozen=True):
 
 
 class MessageType(Struct, frozen=True):
-    """Declaration of a message type that a gateway sends. Each message is also an event.
+    """Declaration of a message type that a gateway sends. Received messages also serve as events in the app.
 
     Attributes:
         names: Maps each `type` value to its description in the AsyncAPI document.
@@ -63,12 +63,13 @@ class MessageType(Struct, frozen=True):
         subscription: The message's topic, or None if it is always sent. Each topic belongs to one message type, and is
             enabled by default.
         is_periodic: Whether the message arrives regularly, even without a change. The journal stores no event for it.
-        is_change: Whether the message reports a change, so that a duplicate would count the change twice.
-        polled: The bodies to poll over REST if the gateway does not push the topic.
+        is_change: Whether the message reports a change rather than the current state. Such a message is not idempotent:
+            a duplicate would count as a second change.
+        polled: The body classes that a client fetches over REST instead if the gateway does not push this topic.
         is_publishable: Whether `NodeGateway.publish` accepts the type. False if the gateway decides when to send it.
         keys: The keys that a node supplies, if they differ from the fields of `body`. See `keys_of`.
-        schema: Additional JSON Schema constraints on `data` for the AsyncAPI document. Needed only if `body` is more
-            lenient than our gateway's output, because it also decodes other dialects.
+        schema: Additional JSON Schema constraints on `data` for the AsyncAPI document. Use this if `body` accepts more
+            than our gateway sends, in order to decode other gateways' formats too.
     """
 
     names: dict[str, str]
@@ -184,7 +185,7 @@ _MESSAGES: Final = (
         is_publishable=False,
     ),
 )
-"""All message types, in the order of the protocol docs. The subscription switches use the same order."""
+"""All message types, in the order of the protocol docs. The GUI lists the subscription topics in this order too."""
 MESSAGE_TYPES: Final = {name: message for message in _MESSAGES for name in message.names}
 SUBSCRIPTIONS: Final = {
     message.subscription.topic: message.subscription for message in _MESSAGES if message.subscription

@@ -128,10 +128,9 @@ class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
     """Latency statistics for one RPC type. Percentiles cover the last 100 samples (wire.md §3.5).
 
     Attributes:
-        count: The total sample count, which may exceed the window covered by the other fields. If 0, the latency values
+        count: The total number of samples, including those older than the last 100. If 0, the latency values
             are placeholders.
-        avg_value_ms: The mean. From the Go gateway, it also covers only the last 100 samples, as do minimum and
-            maximum.
+        avg_value_ms: The mean latency. The Go gateway computes the mean, minimum and maximum from the last 100 samples.
         last_error_unix: The time of the last failed RPC, in seconds since the epoch, if reported.
     """
 
@@ -174,12 +173,13 @@ class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class StatusPeerLatency(Struct, frozen=True, gc=False):
-    """Per-peer latency in the Go gateway's status (wire.md §3.1).
+    """Per-peer latency in the Go gateway's status (wire.md §3.1). Fields that were not reported are None.
 
     Attributes:
         avg_latency_ms: The mean of the last 100 samples per RPC type. Minimum, maximum and percentiles cover the
-            same samples. As in all fields, None means not reported.
-        last_latency_ms: The latency of the last vote or snapshot RPC if there was one, not of the last heartbeat.
+            same samples.
+        last_latency_ms: The latency of the last RPC. Vote and snapshot RPCs take precedence, even over newer
+            heartbeats.
         sample_count: The number of samples since the process started.
         error_rate: The fraction of failed RPCs, from 0 to 1. It stays 0 if no RPC has ever succeeded.
         last_contact_unix: The time of the last contact, in seconds since the epoch; negative for never.
@@ -254,9 +254,10 @@ class StatusIndices(Struct, frozen=True, gc=False):
 class StatusClusterHealth(Struct, frozen=True, gc=False):
     """Peer health summary in the Go gateway's status. Removed peers are still counted.
 
+    Fields that were not reported are None.
+
     Attributes:
-        avg_cluster_latency_ms: The mean latency of this node's RPCs to its peers. As in all fields, None means not
-            reported.
+        avg_cluster_latency_ms: The mean latency of this node's RPCs to its peers.
         cluster_error_rate: The fraction of these RPCs that failed, from 0 to 1.
     """
 
@@ -271,11 +272,12 @@ class StatusClusterHealth(Struct, frozen=True, gc=False):
 class UptimeStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     """The Go gateway's uptime statistics (wire.md §3.5). Status messages include only a subset.
 
+    Fields that were not reported are None. Percentages range from 0 to 100. Each `*_str` field is the matching `*_ms`
+    duration as text, such as `1d4h5s`.
+
     Attributes:
-        current_session_start: The start time of the current session (process run) in RFC 3339, like
-            `last_restart`, `last_crash` and `first_tracked_time`. As in all fields, None means not reported.
-        current_uptime_str: Like each `*_str` field, the matching `*_ms` duration as text, such as `1d4h5s`.
-        uptime_percentage_24h: From 0 to 100, like the other percentages.
+        current_session_start: The start time of the running process, in RFC 3339. `last_restart`, `last_crash` and
+            `first_tracked_time` have the same format.
         leadership_ratio: The fraction of the uptime spent as leader, from 0 to 1.
         total_elections: The number of elections that this node won.
         mtbf_ms: The mean time between failures.
@@ -381,12 +383,15 @@ class UptimeHistory(Body, frozen=True, gc=False, omit_defaults=True):
 class SnapshotStatistics(Struct, frozen=True, gc=False, omit_defaults=True):
     """The Go gateway's snapshot statistics (wire.md §3.5). Status messages include only a subset.
 
+    Fields that were not reported are None. Sizes are in bytes, and `*_time_ms` fields are durations.
+
     Attributes:
-        latest_snapshot_id: `<term>-<index>`, such as "1-41". As in all fields, None means not reported.
-        latest_snapshot_size: In bytes, like the other sizes.
-        latest_snapshot_time: In RFC 3339. `latest_snapshot_time_unix` is in seconds since the epoch.
-        latest_snapshot_age: A Go duration such as `14s`, like `time_since_last_snapshot`; "" without a snapshot.
-        last_creation_time_ms: The time taken to create the last snapshot. All `*_time_ms` fields are durations.
+        latest_snapshot_id: The snapshot's ID as `<term>-<index>`, such as "1-41".
+        latest_snapshot_time: The snapshot's creation time in RFC 3339.
+        latest_snapshot_time_unix: The same time in seconds since the epoch.
+        latest_snapshot_age: The snapshot's age as a Go duration such as `14s`, or "" if there is no snapshot.
+            `time_since_last_snapshot` has the same format.
+        last_creation_time_ms: The time taken to create the last snapshot.
         snapshot_interval: The configured interval as a Go duration, such as `5m0s`.
     """
 
@@ -497,11 +502,12 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     def mean(self, before: "Metric | None") -> float | None:
         """Return the mean of the latest observations, or None if there are no new ones or the mean is not finite.
 
-        Uses the last `MEAN_OBSERVATIONS` values if the metric lists them, and otherwise the change in sum and count.
+        If the metric lists its observations, the last `MEAN_OBSERVATIONS` are averaged. Otherwise, the increase in
+        `sum` since `before` is divided by the increase in the observation count.
 
         Args:
-            before: The previous report of this metric, if any. Without it, a sum covers an unknown period and yields
-                no mean.
+            before: The previous report of this metric, if any. Without it, only listed observations yield a mean,
+                because `sum` alone covers an unknown period.
         """
         if before is not None and (before.value, before.observations) == (self.value, self.observations):
             return None
@@ -542,11 +548,12 @@ class Status(Body, frozen=True, gc=False, omit_defaults=True):
     """One node's view of the cluster (protocol docs, "Status Update"; wire.md §3.1).
 
     Attributes:
-        state: The node's Raft role: "Follower", "Candidate", "Leader" or "Unknown". As in all fields, None means not
-            reported.
-        leader: The leader's node ID, or the Go gateway's object; `leader_id` reads both. An empty ID means unknown, not
-            that there is no leader.
-        peers: The other members in any order, as node IDs or the Go gateway's objects; `peer_ids` reads both.
+        state: The node's Raft role: "Follower", "Candidate", "Leader" or "Unknown". This and all other fields are None
+            if not reported.
+        leader: The leader's node ID, or a `StatusLeader` from the Go gateway. Use `leader_id` to get the ID from either
+            form. An empty ID means unknown, not that there is no leader.
+        peers: The other members in any order, as node IDs or as `StatusPeer` objects from the Go gateway. Use
+            `peer_ids` to get the IDs from either form.
         snapshot_last: The last log index in the latest snapshot.
         uptime: The uptime of the process as a Go duration, such as `1m20.5s`.
     """
@@ -713,8 +720,9 @@ class CustomMetrics(Body, frozen=True, gc=False):
 
     Attributes:
         metrics: The metrics by name: all of them if `is_complete`, otherwise those that changed.
-        is_complete: Whether a metric that is missing from `metrics` no longer exists.
-        removed: The names of deleted metrics: sent as null, or found by comparing two complete sets.
+        is_complete: Whether `metrics` is the full set rather than a partial update.
+        removed: The names of deleted metrics. A metric is deleted if it is sent as null, or disappears from the full
+            set.
     """
 
     metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
@@ -803,7 +811,8 @@ class DecodedFrame(Struct, frozen=True, gc=False):
         unread: The paths of fields that were discarded for having the wrong type or being too large.
         simulated: Whether the cluster is simulated (demo gateway only).
         inferred: Whether the gateway inferred the message from a real cluster's node reports (our gateway only).
-        resent: Whether the metrics were published before the timestamp (our gateway only).
+        resent: Whether the message repeats earlier metrics for a client that missed them. The values are then older
+            than `timestamp` (our gateway only).
     """
 
     type: str

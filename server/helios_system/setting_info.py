@@ -15,9 +15,9 @@ class _Details(TypedDict, total=False):
     """The optional arguments of `setting_info`. `Setting` has their defaults.
 
     Attributes:
-        unit: Shown after a number.
-        example: A value in TOML syntax, for a string with a pattern or a setting whose default is None. For a table, a
-            whole line.
+        unit: The unit displayed after a numeric value.
+        example: An example value in TOML syntax. Provide one if the setting must match a pattern or defaults to None.
+            For a TOML table, give a whole `key = value` line.
         choices: The label in the dialog for each value of a Literal, in display order.
         is_secret: Whether the dialog masks the value.
         is_path: Whether relative values are resolved against the directory of the gateway's configuration file.

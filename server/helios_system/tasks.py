@@ -32,7 +32,8 @@ def error_name(error: BaseException) -> str:
 async def shielded(future: asyncio.Future[T]) -> T:
     """Await a future without cancelling it if the current task is cancelled.
 
-    This replaces `asyncio.shield`, which since Python 3.14 logs a later exception even if another task handles it.
+    Use this instead of `asyncio.shield`. Since Python 3.14, `shield` logs an error if the future fails after the
+    waiting task was cancelled, even if another task handles the exception.
     """
     if not future.done():
         await asyncio.wait({future})

@@ -29,10 +29,10 @@ async def wait_at_most(timeout_s: float | None, waiting: Awaitable[object]) -> N
 
 @asynccontextmanager
 async def lag_tolerant_timeout(timeout_s: float) -> AsyncIterator[None]:
-    """Time out like `asyncio.timeout`, but count at most a tenth of the time that the event loop is overloaded.
+    """Time out like `asyncio.timeout`, but extend the deadline while the event loop is overloaded.
 
-    Under load, the response may already be waiting in the socket. Timing out would force a reconnect and add to the
-    load.
+    At most a tenth of the time spent overloaded counts towards `timeout_s`. The response may already be waiting unread
+    in the socket, and timing out would force a reconnect and add to the load.
 
     Raises:
         TimeoutError: The timeout expired and the `async with` block was cancelled.

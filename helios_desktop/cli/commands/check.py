@@ -44,7 +44,7 @@ class CheckCommandOptions:
 
     Attributes:
         watch_s: Time to spend counting incoming messages by type.
-        compares_data: Whether to also compare data across members, which makes each read its entire database.
+        compares_data: Whether to also compare data across members. This makes each member read its entire database.
     """
 
     watch_s: float = WATCH_S

@@ -62,7 +62,7 @@ class ExportOptions:
         zone: Time zone, or None for local time.
         has_periodic: Whether `export` includes periodic messages. They are always included in raw frame exports, or if
             listed in `types`.
-        kinds: Row kinds to include, equivalent to the timeline's filter chips.
+        kinds: Categories of timeline rows to include, such as outages (`--kind`).
         text: A validated timeline filter expression.
         reanalyzes: Whether to regenerate the recording's events with the current rules.
     """
@@ -228,10 +228,12 @@ async def export(
 
 @contextmanager
 def output_file(path: Path) -> Iterator[Path]:
-    """Yield the output path for `--out`. For stdout, this is a temporary file that is printed when complete.
+    """Yield the path that the command should write its output to.
+
+    For `--out -`, yield a temporary file and copy its contents to stdout when the block exits.
 
     Raises:
-        CommandError: The file or the output cannot be written.
+        CommandError: The file or stdout cannot be written.
     """
     if path != shared.STANDARD_OUTPUT:
         check_new_file(path, overwrites=True)

@@ -138,10 +138,10 @@ async def _fetch_until_signal(
 
 
 def find_range(options: FetchOptions, now_ns: int) -> RangeNs:
-    """Resolve the time range to fetch. Raises `TimeParseError`.
+    """Convert `--since` and `--until` to timestamps. Raises `TimeParseError`.
 
-    If `until` has no date, it means the last such time before now. If `since` has no date, it means the last such time
-    before `until`.
+    A time without a date refers to its most recent occurrence. For example, `--since 22:00 --until 06:00` ends at the
+    most recent 06:00 and starts at 22:00 the evening before.
     """
 
     def find(instant: Instant, before_ns: int) -> int:

@@ -91,7 +91,10 @@ async def print_incidents(
     printed: dict[str, tuple[str, Severity]] = {}
 
     def is_new(event: Event, incident: Incident) -> bool:
-        """Return whether to print this update. Skip duplicates and changes that the resolution message will cover."""
+        """Return whether to print this incident update.
+
+        Duplicates are skipped. So are changes after recovery, which are reported when the incident is resolved.
+        """
         content = incident.sentence, incident.severity
         if event.type == "incident_changed" and (incident.back_ns or printed.get(incident.subject) == content):
             return False

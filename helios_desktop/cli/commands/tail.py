@@ -41,7 +41,7 @@ class TailOptions:
 
     Attributes:
         is_raw: Whether to print received messages verbatim.
-        events: Event filter, excluding the time range.
+        events: Filter that selects the events to print. The time range is set separately, in `bounds`.
         for_s: Time limit in seconds, or None to run indefinitely.
         bounds: Time range to print from a recording.
     """

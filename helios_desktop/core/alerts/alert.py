@@ -16,9 +16,11 @@ class AlertProblem(NamedTuple):
     """One problem within an alert, such as an outage or a lost member, that merits its own notification.
 
     Attributes:
-        name: Identifier such as `outage` or `lost n1`. Stable across recorders and changes of diagnosis.
-        occurrence: Recurrence counter, or 0 if recurrences need no notification. Not comparable between recorders or
-            across restarts, because each run counts separately.
+        name: Identifier such as `outage` or `lost n1`. It is the same on every recorder, and does not change when the
+            diagnosed cause does.
+        occurrence: Counter that starts at 1 and increases when the problem recurs, so that it is announced again.
+            Problems that are announced only once use 0. Each monitoring run counts separately, so numbers cannot be
+            compared between recorders or across restarts.
     """
 
     name: str
@@ -30,14 +32,15 @@ class Condition(Struct, frozen=True, gc=False):
 
     Attributes:
         kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
-        subject: An `Incident.subject`, observer or host that distinguishes conditions of the same kind. Empty if there
-            can be only one.
+        subject: Identifier that distinguishes conditions of the same kind: an `Incident.subject`, an observer name or a
+            host. Empty if only one condition of this kind can exist.
         text: A description in one or two sentences.
         severity: Current severity. NOTICE keeps an existing alert active but does not fire a new one.
         since_ns: Start time, or None if unknown.
         nodes: The affected members.
         due: Problems that have persisted long enough to trigger a notification.
-        named: All problems that a notification sent now would mention. A superset of `due`.
+        named: Problems that a notification would mention: everything in `due`, plus problems that would not trigger a
+            notification themselves.
     """
 
     kind: AlertKind
@@ -60,8 +63,8 @@ class Alert(Struct, frozen=True, gc=False):
 
     Attributes:
         number: Per-cluster sequence number.
-        kind: The `Condition.kind`.
-        subject: The `Condition.subject`.
+        kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
+        subject: Identifier that distinguishes alerts of the same kind, such as an observer name.
         text: The condition's latest description.
         severity: The highest sustained severity so far.
         since_ns: Start time of the condition, which may precede the alert.
@@ -70,7 +73,7 @@ class Alert(Struct, frozen=True, gc=False):
         times: Number of occurrences. Greater than 1 if the condition recurred shortly after clearing.
         nodes: The affected members.
         troubles: Problems announced so far. See `Urgency`.
-        is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
+        is_end_seen: Whether the monitor saw the condition end. If not, `until_ns` is only an upper bound.
     """
 
     number: int

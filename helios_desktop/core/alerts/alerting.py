@@ -29,11 +29,12 @@ class ClusterAlerting:
     Args:
         settings: Returns the current settings.
         notifier: Delivers the alerts to the webhook and the command. The caller must run `Notifier.run`.
-        notify: Called when an enabled alert fires, escalates or is resolved. Calls are deferred during quiet hours, and
-            dropped if the alert both fired and was resolved in that time. Muting (see `Notifier`) works the same way,
-            except that resolutions are not deferred.
-        on_change: Called whenever `all` changes.
-        now: Returns the local time, for quiet hours and the initial alert number.
+        notify: Called when an enabled alert fires, escalates or is resolved. During quiet hours, calls are postponed,
+            and an alert that starts and ends within them is never reported. Muting the cluster also postpones calls,
+            but resolutions still get through.
+        on_change: Called whenever the list of alerts (the `all` property) changes.
+        now: Returns the local time. Used for quiet hours, and to seed alert numbers so that they are not reused after a
+            restart.
     """
 
     def __init__(

@@ -48,10 +48,13 @@ _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
 _LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
 """Pattern for URLs in a notification, which get a zero-width space so that they are not rendered as links.
 
-A malicious server could put a URL in a name, and another recorder could put one in any text.
+Notification text is untrusted: it contains names chosen by servers, and may come from another recorder.
 """
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
-"""Pattern for a variable assignment or URL given as the program. Either could leak a secret via error messages."""
+"""Pattern for an alert command that mistakenly starts with `NAME=value` or a URL instead of a program.
+
+Both may contain a secret, which must not be quoted in an error message.
+"""
 _Time = Annotated[EpochNs, Meta(ge=0, le=2**63 - 1)]
 
 _log = logging.getLogger(__name__)
@@ -69,9 +72,9 @@ class Notification(Struct, frozen=True):
         since_ns: Start time of the condition, in nanoseconds since the epoch.
         until_ns: Resolution time, or None while the alert is active.
         repeat: 0 for the first notification, and higher for each update or reminder.
-        is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
+        is_end_seen: Whether the monitor saw the condition end. If not, `until_ns` is only an upper bound.
         nodes: All members mentioned in the alert's notifications so far.
-        troubles: The problems announced so far, named by `SentAlert.announcement`.
+        troubles: Names of the problems announced so far, such as "outage 2" for the alert's second outage.
     """
 
     cluster: str
@@ -317,7 +320,7 @@ def _for_chat(text: str) -> str:
 
 
 def _check_status(host: str, status: int, retry_after_s: float, route: str) -> None:
-    """Raise `DeliveryError` for a non-2xx status. `route` is appended to the status in the message."""
+    """Raise `DeliveryError` for a non-2xx status. `route` names the proxy, if any, for the error message."""
     if 200 <= status < 300:
         return
 

@@ -34,7 +34,7 @@ class EndedCondition(Struct, frozen=True, gc=False):
     Attributes:
         text: The final description, for the resolved alert.
         until_ns: When the condition ended.
-        is_end_seen: False if it ended unobserved at some time before `until_ns`.
+        is_end_seen: Whether the monitor saw the condition end. If not, `until_ns` is only an upper bound.
     """
 
     text: str
@@ -91,16 +91,17 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
 
 
 def appears_resolved(key: AlertKey, nodes: Iterable[str], state: ClusterState, troubles: Collection[str] = ()) -> bool:
-    """Return whether an alert appears resolved when its condition is absent but was not observed to end.
+    """Return whether the current state shows that an alert's problem is over.
 
-    After a monitor restart, the same problem may reappear under a different subject, or may not be detected yet.
+    Use this when the monitor did not see the problem end, for example after a restart. The absence of the alert's
+    condition is then not enough: the problem may not be detected yet, or may have a different subject.
 
     Args:
         key: The alert's kind and subject.
         nodes: IDs of the members named in the alert.
         state: The current state.
-        troubles: Problem names from the alert's latest notification, such as "outage 1" or "slow". A slowness-only
-            incident keeps the alert active only if this includes "slow". Other names are ignored.
+        troubles: Names of the problems that the alert has announced. Unless they include "slow", an open incident that
+            consists only of slowness is treated as unrelated to the alert.
     """
     kind, subject = key
     if kind == "not_recording":
@@ -197,7 +198,10 @@ def is_reporting(observer: ObserverState) -> bool:
 
 
 def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
-    """Return whether expected reports are missing. A connected server that has never sent a status is exempt."""
+    """Return whether an observer should be reporting but is not.
+
+    Returns False for a server that is connected but has not sent its first status.
+    """
     if is_reporting(observer):
         return False
     if observer.connection.phase not in RECEIVING:
@@ -210,7 +214,10 @@ def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
 def _lost_observers(
     state: ClusterState, missing: list[ObserverState], lost_nodes: AbstractSet[str], *, are_all_lost: bool
 ) -> Iterator[Condition]:
-    """Yield conditions for lost servers, except those explained by an incident involving `lost_nodes`."""
+    """Yield `observer_lost` conditions for servers that have stopped reporting.
+
+    Servers whose node is in `lost_nodes` are skipped, because an incident already reports that node.
+    """
     if state.watches_only_removed and not state.is_disconnected:
         text = "No present member is watched: the state of the cluster is unknown. Add the members' addresses."
         yield _observer_lost("", text, Severity.CRITICAL, None)
@@ -275,7 +282,8 @@ class Alerts(Struct, frozen=True, gc=False):
         checked_ns: The time of the last check, or 0 before the first.
         active: The active alerts, in the order they fired.
         resolved: The last `MAX_RESOLVED` resolved alerts, oldest first.
-        pending: Effective first-seen time (ns) of each condition that has not fired an alert yet.
+        pending: Time (ns) at which each condition without an alert was first seen. It is moved forward after a gap in
+            the checks, so that the gap does not count towards the condition's duration.
         cleared: Time (ns) at which the condition ended, for each alert that is kept active in case it recurs.
         last_number: The number of the latest alert, 0 before the first.
         present: Names of all problems found in the last check, regardless of duration.

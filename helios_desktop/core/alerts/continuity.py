@@ -1,7 +1,8 @@
-"""Keep alerts open across connection edits until their end is observed. Performs no I/O.
+"""Keep alerts open when the user edits a cluster's connection. Performs no I/O.
 
-An incident normally resolves its own alert. That is not enough if a new run has replaced the incident, or if an edit
-has removed the address of an affected node. Such an alert is held until its nodes recover or leave the cluster.
+An alert is normally resolved when its incident ends. After an edit, the incident may disappear although the problem
+persists, because monitoring has restarted or the affected node's address was removed. The alert is then held open until
+its nodes recover or leave the cluster.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -30,11 +31,15 @@ from helios_protocol.timestamps import NS, EpochNs
 
 _Result = Condition | EndedCondition
 _HANDOVER_NS: Final = 30 * NS
-"""Maximum time for a new run to redetect an ongoing problem, including connection timeouts."""
+"""Time allowed for detecting an ongoing problem again after monitoring restarts. Includes connection timeouts."""
 
 
 class _Sighting(NamedTuple):
-    """The latest report of a problem. `offset` converts the incident's occurrence numbers to the alert's."""
+    """The most recent detection of a problem.
+
+    An alert can span several incidents, each of which counts the problem's occurrences from 1. `offset` is added to the
+    incident's count to get `occurrence`, the count for the whole alert.
+    """
 
     incident_key: tuple[str, int]
     offset: int
@@ -48,7 +53,8 @@ class _TrackedAlert:
 
     Attributes:
         text: The incident's latest description.
-        members: The cluster's members before an edit, to recognize a different cluster.
+        members: The cluster's members before the connection was edited. If none of them remains, the connection now
+            points to a different cluster.
         nodes: The affected nodes whose recovery has not been observed.
         is_held: Whether the alert stays open after the incident ends, until recovery is confirmed.
         healthy_checks: The times of the consecutive checks in which a held alert appeared resolved.
@@ -66,7 +72,10 @@ class _TrackedAlert:
         return not self.members.isdisjoint(state.members)
 
     def update(self, condition: Condition, incident: Incident, state: ClusterState) -> Condition:
-        """Record an open incident and return its condition, with problem occurrences renumbered for the alert."""
+        """Update the tracked state from an open incident, and return the condition to report.
+
+        In the result, each problem's occurrences are counted from the start of the alert rather than of the incident.
+        """
         if self.is_same_cluster(state):
             self.text = condition.text
             self.nodes |= {span.node for span in incident.spans if span.is_open and span.node}
@@ -234,8 +243,8 @@ class AlertContinuity:
     def _awaits_recovery(self, node: str, tracked: _TrackedAlert, state: ClusterState) -> bool:
         """Return whether an alert should keep waiting for a node to recover.
 
-        The node must be a member that is not known to be reachable. Unless `tracked.is_held`, it must also have a known
-        address, and no server may be reporting for it.
+        An alert that is already held open waits for every member that is not known to be reachable. Other alerts wait
+        for such a member only if its address is known and its server is not reporting.
         """
         if tracked.is_held:
             return is_missing_member(state, node)
@@ -263,7 +272,10 @@ class AlertContinuity:
 
 
 def _may_have_other_source(state: ClusterState) -> bool:
-    """Return whether a node with no address may still be visible, through its peers or an unidentified server."""
+    """Return whether a node may still be observable after its address was removed.
+
+    Its peers may report on it, or it may be one of the servers that have not identified their node yet.
+    """
     has_nameless_server = any(observer.node is None for observer in state.active_observers)
     return has_nameless_server or state.has_peer_reports or state.lists_servers
 
@@ -304,9 +316,9 @@ def _held_condition(alert: Alert, text: str) -> Condition:
 
 
 def _with_restore_advice(condition: Condition, address_by_node: Mapping[str, str]) -> Condition:
-    """Append advice to restore the removed addresses.
+    """Return the condition with advice to restore the removed addresses appended to its text.
 
-    Also adds one problem per unmonitored node, which triggers a single update notification.
+    Each unmonitored node is also added as a new problem, so that the advice is sent once as an update to the alert.
     """
     if not address_by_node:
         return condition

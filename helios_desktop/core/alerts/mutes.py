@@ -32,13 +32,14 @@ class _Mute(Struct, frozen=True):
 
 
 class Mutes:
-    """Persistent store of alert mutes. Clusters are matched by `ClusterKey`, as in history lookup.
+    """Persistent record of the clusters whose alerts are muted, identified by `ClusterKey`.
 
-    Mutes expire by a monotonic clock; the wall-clock times in the file only carry them across a restart. Other
-    instances share the file, so each change is applied to its current content, under a lock.
+    Expiry is timed with a monotonic clock. The file stores wall-clock times, which are used to restore mutes after a
+    restart. Other instances share the file, so each change locks and rereads it.
 
     Args:
-        folder: The journal directory, under which mutes are stored. Expired and future mutes are deleted on load.
+        folder: The journal directory, under which mutes are stored. Mutes that have expired or start in the future are
+            deleted on load.
         now_ns: Returns the wall-clock time.
         elapsed_ns: Returns a monotonic time that includes sleep.
 

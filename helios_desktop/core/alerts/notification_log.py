@@ -1,6 +1,7 @@
 """Track delivered and pending notifications per channel. Performs no I/O; see `Notifier` for storage and delivery.
 
-As in Alertmanager's notification log, updates are monotonic, so logs from several gateways can be merged in any order.
+As in Alertmanager's notification log, an entry only ever moves forward, for example from active to resolved. Logs from
+several gateways can therefore be merged in any order.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -29,7 +30,7 @@ While monitoring is failing, a lack of notifications must not be mistaken for a 
 
 
 class Stage(NamedTuple):
-    """An alert's position in its lifecycle. Later stages compare greater."""
+    """Sort key for an alert's notifications. A later notification compares greater than an earlier one."""
 
     is_resolved: bool
     severity: Severity
@@ -38,10 +39,10 @@ class Stage(NamedTuple):
 
 _NOTHING: Final = Stage(is_resolved=False, severity=Severity.INFO, repeat=-1)
 _MAX_COUNT: Final = 2**62 - 1
-"""Upper bound for log counters, which other recorders can write.
+"""Upper bound for the counters in a log entry, which may come from an untrusted recorder.
 
-Must be odd: votes saturate at this value, and an odd count means that the alert has ended. With an even bound, a forged
-entry could keep its alert open forever.
+`SentAlert.votes` stops increasing at this value. The bound must be odd, because an odd `votes` means "resolve the
+alert" and an even one means "keep it open". With an even bound, a forged entry could keep its alert open forever.
 """
 _Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 
@@ -50,14 +51,16 @@ class SentAlert(Struct, frozen=True):
     """A log entry that tracks one alert from its first notification until its resolution is delivered.
 
     Attributes:
-        kind: The `Alert.kind`.
-        subject: The `Alert.subject`.
+        kind: "incident" for a cluster incident, otherwise the type of monitoring failure.
+        subject: Identifier that distinguishes alerts of the same kind.
         active: The latest notification with active status.
         resolved: The resolution notification, or None while the alert is active.
-        delivered: The last stage delivered to each channel that was configured while the alert was active.
-        votes: Incremented to an odd number when a recorder proposes resolution, and to an even number on objection.
+        delivered: Sort key of the last notification delivered to each channel. Only channels that were configured while
+            the alert was active are listed.
+        votes: Counter that recorders use to agree on resolving the alert. Odd means that a recorder has proposed
+            resolving it, and even means that it stays open. Each proposal and each objection adds 1.
         end_number: Sequence number for ordering resolved alerts, since recorder clocks may differ.
-        over: Problems in `active` that a recorder has observed to end.
+        over: Names of the announced problems that have since ended.
     """
 
     kind: AlertKind
@@ -80,16 +83,17 @@ class SentAlert(Struct, frozen=True):
         return self.votes // 2
 
     def announcement(self, problem: AlertProblem, taken: Collection[str] = ()) -> str:
-        """Return the numbered log name for a newly detected problem, such as `outage 2`.
+        """Return the name under which to announce a problem, such as `outage 2` for the alert's second outage.
 
-        Occurrences are numbered by the log, because an individual recorder may have missed earlier ones.
+        The number comes from the shared log, because this recorder may have missed earlier occurrences.
 
         Args:
             problem: The problem. If its `occurrence` is 0, its name is returned without a number.
             taken: Names that this recorder has used for earlier occurrences.
 
         Returns:
-            The problem's most recently announced name, or the next in sequence if that name is in `over` or `taken`.
+            The name of the last announced occurrence if it is still ongoing. If it has ended or is in `taken`, the name
+            has the next number.
         """
         if not problem.occurrence:
             return problem.name
@@ -105,7 +109,8 @@ class SentAlert(Struct, frozen=True):
     def due(self, channel: AlertChannel) -> Notification | None:
         """Return the next notification for the channel, or None if it is up to date or not in `delivered`.
 
-        An alert that is already resolved is still sent as active first.
+        If the alert was resolved before the channel heard of it, the channel gets the alert first and the resolution
+        afterwards.
         """
         stage = self.delivered.get(channel)
         if stage is None:
@@ -130,7 +135,7 @@ def _stage(notification: Notification) -> Stage:
 
 
 def create_entry(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
-    """Create the log entry for a new alert. Nothing is due until `with_channels` adds channels.
+    """Create the log entry for a new alert. Nothing is sent until `with_channels` adds its destinations.
 
     Args:
         log: The existing entries, used only to choose a unique ID.
@@ -212,7 +217,7 @@ def with_resolution(entry: SentAlert, text: str, until_ns: EpochNs, *, is_end_se
         entry: The entry of the active alert.
         text: The alert's final description, without the cluster's name, such as "n1 was stopped for 20 s."
         until_ns: End time of the condition. Clamped so that it does not precede the start.
-        is_end_seen: False if the condition ended unobserved at some time before `until_ns`.
+        is_end_seen: Whether the monitor saw the condition end. If not, `until_ns` is only an upper bound.
     """
     until_ns = max(until_ns, entry.active.since_ns)  # the clock may have been set back
     return replace(entry, resolved=replace(entry.active, text=text, until_ns=until_ns, is_end_seen=is_end_seen))

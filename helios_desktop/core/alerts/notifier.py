@@ -71,8 +71,9 @@ class Notifier:
     Args:
         settings: Returns the current settings. Called for each attempt, so that changes take effect immediately.
         path: Notification log file, loaded on construction, or None to keep the log in memory.
-        is_sending: Returns False while another gateway sends the cluster's alerts. This notifier then sends only
-            `OWN_KINDS` and notifications still pending after `STANDBY_CHECKS`.
+        is_sending: Returns False while another gateway sends the cluster's alerts. This notifier then sends only alerts
+            about its own process, and notifications that the other gateway has not delivered within `STANDBY_CHECKS`
+            checks.
         is_muted: Returns True while the cluster is muted. Muting works like quiet hours, except that resolutions of
             already delivered alerts are still sent.
         now: Returns the local time, for quiet hours.
@@ -144,7 +145,7 @@ class Notifier:
     def shared_log(self) -> NotificationLog:
         """A copy of the notification log for other gateways to `merge`, keyed by alert ID.
 
-        Excludes `OWN_KINDS`, which each gateway sends independently.
+        Alerts about this process (`OWN_KINDS`) are left out, because each gateway sends its own.
         """
         return {key: entry for key, entry in self._entries.items() if entry.kind not in OWN_KINDS}
 

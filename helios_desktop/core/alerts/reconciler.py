@@ -1,12 +1,15 @@
 """Reconcile one recorder's alerts with a notification log shared between recorders. Performs no I/O.
 
-Recorders monitor independently and may disagree about anything, including the time. Alerts are therefore matched to
-unresolved entries by key, and delays are measured in checks.
+Recorders monitor independently, so their alerts and clocks may differ. Alerts are therefore matched to log entries by
+kind and subject, and delays are counted in alert checks (about one per second).
 
-- The lease holder logs new, escalated and resolved alerts immediately. A standby adds anything missing after a delay.
-- Any other resolution must be proposed first. A recorder that still sees the problem objects.
-- A problem that persists after another recorder has resolved it becomes a new alert.
-- Within an alert, each recorder marks the problems that it has seen end. Detecting one again counts as a recurrence.
+One recorder holds the lease to send alerts, and logs changes as soon as it sees them. The others are standbys, which
+log a change only if it is still missing after a delay.
+
+Unless the lease holder has just seen an alert end, a recorder must first propose resolving it. Any recorder that still
+sees the problem can then object. If a problem persists after its alert was resolved, it gets a new alert.
+
+Recorders also log the end of each problem within an alert, so that a recurrence can be announced.
 """
 
 import socket
@@ -32,7 +35,7 @@ from helios_protocol.timestamps import NS
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alert kinds that concern only this process, and which other recorders cannot send or resolve."""
 UNSEEN_END_CHECKS: Final = 15
-"""Number of consecutive problem-free checks needed to resolve an alert whose end was not just observed.
+"""Number of consecutive problem-free checks needed to resolve an alert, unless the lease holder saw it end.
 
 Some rules take this long to detect a problem, so a shorter wait could resolve an alert that still applies.
 """
@@ -41,9 +44,9 @@ LAG_CHECKS: Final = 20
 EXCHANGE_CHECKS: Final = 10
 """Maximum round-trip time, in checks, for a log change to reach the other recorders and be answered."""
 _OVER_CHECKS: Final = 3
-"""Number of consecutive checks without a problem before it counts as ended.
+"""Number of consecutive checks in which a problem must be absent before the log marks it as ended.
 
-A lone recorder also ignores shorter gaps.
+A problem that returns sooner counts as the same occurrence, as it would with a single recorder.
 """
 
 
@@ -83,8 +86,8 @@ class AlertCheck:
     def can_see(self, alert: Alert) -> bool:
         """Return whether this recorder has the data to confirm the alert.
 
-        False for an incident alert while no observer is reporting. Incidents stay open without data, so an active
-        alert then does not imply that the problem is ongoing.
+        An incident stays open while no server is reporting, even though the problem may be over. Its alert cannot be
+        confirmed during that time.
         """
         return alert.kind != "incident" or any(map(is_reporting, self.state.active_observers))
 
@@ -99,8 +102,8 @@ class AlertCheck:
     def as_logged(self, alert: Alert) -> Alert:
         """Return the alert as it is written to the notification log.
 
-        A standby's `observer_lost` becomes a warning about its own connection, because data that only a standby lacks
-        says nothing about the cluster. Other alerts are unchanged.
+        If only a standby recorder loses contact with a server, the cluster may be fine. A standby's `observer_lost`
+        alert is therefore rewritten as a warning about its own connection. Other alerts are unchanged.
         """
         if self.has_lease or alert.kind != "observer_lost":
             return alert
@@ -119,13 +122,16 @@ class Reconciler:
 
     def __init__(self) -> None:
         self._numbers: dict[str, int] = {}
-        """Number of the most recently matched alert, by unresolved entry ID."""
+        """Mapping from the ID of each unresolved log entry to the `Alert.number` of the corresponding local alert."""
         self._entered: dict[AlertKey, Alert] = {}
-        """Snapshot of each active alert from when it last matched an entry."""
+        """Each active alert as it was when it last had an unresolved log entry. Used to detect later changes."""
         self._announcements: dict[str, dict[tuple[int, AlertProblem], str]] = {}
-        """Log names assigned to this run's problems, by unresolved entry ID and then by `(alert number, problem)`."""
+        """The name under which each problem was announced, such as "outage 2".
+
+        Keyed by log entry ID, then by `(alert number, problem)`.
+        """
         self._waiting: dict[int, Alert] = {}
-        """Alerts deferred to the lease holder, by number. They may have ended since."""
+        """Alerts that this standby is waiting for the lease holder to log, by number. May include ended alerts."""
         self._checks_with_data = 0
         self._counts = Counter[Hashable]()
         self._previous_counts = Counter[Hashable]()

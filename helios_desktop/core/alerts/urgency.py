@@ -12,12 +12,15 @@ from helios_desktop.core.model.incident import FindingSpan, Incident
 from helios_protocol.timestamps import NS, EpochNs
 
 SLOW_FOR_S: Final = 60
-"""Total seconds of slowness needed for an alert, within a window twice as long.
+"""Seconds of slowness that trigger an alert. They need not be consecutive, but must fall within `2 * SLOW_FOR_S`.
 
 Shorter periods are ignored, because cloud disks routinely stall for a few seconds.
 """
 _FAILING_FOR_S: Final = 15
-"""Threshold used instead of `SLOW_FOR_S` if writes fail with no other known cause. Twice etcd's 7 s request timeout."""
+"""Seconds of slowness that trigger an alert if writes are also failing and no other problem explains it.
+
+The value is about twice etcd's 7 s request timeout.
+"""
 _MAX_REPEATS: Final = 2
 """Maximum number of notifications for the same non-critical problem within an incident."""
 _SLOW: Final = "slow"
@@ -46,8 +49,8 @@ def find_urgency(incident: Incident, now_ns: EpochNs) -> Urgency:
 
     Args:
         incident: An open incident.
-        now_ns: The exact time of the last tick. A problem counts only if its rule fired at that tick, except for past
-            outages that were not announced.
+        now_ns: The exact time of the last tick. Only problems detected at that tick count, plus any earlier outages
+            that were never announced.
     """
     troubles = _spans_by_problem(incident)
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
@@ -102,11 +105,12 @@ def _unannounced_outages(incident: Incident) -> int:
 def may_continue(incident: Incident, announced: Collection[str]) -> bool:
     """Return whether an incident may be the continuation of an alert that an earlier monitoring run has sent.
 
-    Any incident above NOTICE qualifies, except one with only slowness if the alert did not announce slowness.
+    The incident must be more severe than NOTICE. If its only problem is slowness, the earlier alert must also have
+    reported slowness.
 
     Args:
         incident: An open incident.
-        announced: The `Notification.troubles` of the earlier alert.
+        announced: Names of the problems that the earlier alert reported.
     """
     is_hiccup = set(_spans_by_problem(incident)) == {_SLOW} and _SLOW not in announced
     return incident.severity > Severity.NOTICE and not is_hiccup

@@ -61,8 +61,8 @@ def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
 
     Args:
         stored: The checkpoint, from `checkpoint.store`.
-        fold_version: The `FOLD_VERSION` that wrote the checkpoint. If it differs from ours and `restore` fails,
-            `restore_foreign` is used.
+        fold_version: The `FOLD_VERSION` that wrote the checkpoint. If another version's checkpoint cannot be decoded,
+            the state is rebuilt from the observations embedded in it.
 
     Raises:
         CheckpointError: The checkpoint cannot be read.

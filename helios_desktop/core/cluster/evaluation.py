@@ -175,7 +175,11 @@ def _trigger_fields(observer: ObserverState) -> tuple[object, ...]:
 
 
 def _with_earliest_time(event: Event, observer: ObserverState) -> Event:
-    """Move the event's `after_ns` back to the earliest time at which the previous status may have been generated."""
+    """Widen an event's time range to allow for the delay of the previous status.
+
+    `Event.after_ns` is the earliest time at which the event can have happened. If it is the previous status's arrival
+    time, replace it with the earliest time at which the server may have generated that status.
+    """
     status = observer.report.status
     if status is None or event.after_ns != status.at_ns:
         return event
@@ -217,7 +221,7 @@ def evaluate_health(
     Args:
         state: The state with the latest reports.
         observation: The observation that triggered the evaluation. Only ticks open and close incidents.
-        previous: The report that `observation` replaces, if any, as evidence for a leader change.
+        previous: The report that `observation` replaces, if any. Leader change events cite it as evidence.
 
     Returns:
         The new state and any leader, reachability and incident events.
@@ -384,8 +388,8 @@ def _apply_rules(context: RuleContext) -> list[Finding]:
 def _explains(rule: Rule, context: RuleContext, node: str) -> bool:
     """Return whether a finding from `rule` suppresses lower-priority causes for `node`.
 
-    A planned-maintenance rule does so only if the member is lost. A rule for a recurring pattern does so only if the
-    member is not lost, because each individual loss must still be recorded.
+    It does, with two exceptions. A recurring pattern does not hide the cause of a lost member, because each individual
+    loss must still be recorded. Planned maintenance does not hide the problems of a member that is not lost.
     """
     is_lost = node in context.members and context.members[node].is_lost
     return not rule.is_pattern if is_lost else not rule.is_planned
@@ -570,8 +574,8 @@ def _leader_lost(old: LeadershipSpan, state: ClusterState, observation: Observat
 def _elected_after_ns(before: ClusterState, new: LeadershipSpan, reporter: str, outage_ns: int | None) -> int | None:
     """Return a lower bound for the election time, or None if unknown.
 
-    The best bound is the leader's last status before the election. Followers may learn of an election late, so the
-    outage's start time is preferred over their statuses.
+    If `reporter` is the new leader, use its last status from before the election. A follower's status is less reliable,
+    because it may learn of the election late. In that case, use the start of the outage (`outage_ns`) if there was one.
     """
     observer = before.observers.get(reporter)
     if observer is None:

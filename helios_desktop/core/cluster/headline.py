@@ -57,7 +57,7 @@ def summarize_health(context: RuleContext, findings: Sequence[Finding], votes: V
 
     Args:
         context: The context passed to the rules.
-        findings: The results of `Rule.merge`, most important first.
+        findings: The problems that the rules detected, most important first.
         votes: The remaining, total and required vote counts.
         tolerance: The number of additional voter failures that the cluster can tolerate, or None if unknown.
     """
@@ -254,7 +254,10 @@ def _client_access_warning(evidence: Evidence, node: str) -> str:
 
 
 def _without_problem(context: RuleContext, tolerance: int | None) -> Summary:
-    """Summarize a cluster with no detected problems. It is reported as healthy only on positive evidence."""
+    """Summarize a cluster with no detected problems.
+
+    The cluster counts as healthy only if the reports confirm that it works.
+    """
     state = context.state
     evidence = context.evidence
     leadership = context.leadership

@@ -32,7 +32,8 @@ _ROUTINE_FIELDS: Final = {
 }
 """Report fields that can change without invalidating the cache.
 
-Statuses are checked separately by `_is_routine_status`. Restarts and peer contacts have their own fields.
+Statuses are checked separately by `_is_routine_status`. Restarts and changes in peer contact still invalidate the
+cache, because they change fields that are not listed here.
 """
 
 
@@ -64,7 +65,10 @@ def is_cacheable(state: ClusterState, evidence: Evidence) -> bool:
 
 
 def after_message(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
-    """Update the state's dirty level after a message changed an observer from `before` to `after`."""
+    """Mark cached results as outdated after a message changed an observer from `before` to `after`.
+
+    A routine change invalidates only the node statistics. Any other change invalidates the whole health evaluation.
+    """
     if state.outdated is DirtyLevel.VERDICT:
         return state
     return replace(state, outdated=DirtyLevel.FIGURES if _is_routine(state, before, after) else DirtyLevel.VERDICT)

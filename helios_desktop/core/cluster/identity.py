@@ -1,8 +1,8 @@
 """Detect servers that belong to a different cluster, and ignore their reports.
 
 etcd reports a cluster ID. The Helios protocol has none, so gateways are grouped if their member lists overlap and they
-are either both real or both simulated. The largest group is treated as the cluster. An empty node without peers belongs
-to no group.
+are either both real or both simulated. The largest group is treated as the cluster. A node with neither data nor peers
+is left out of the grouping.
 """
 
 from collections.abc import Mapping
@@ -26,7 +26,14 @@ _SIMULATED: Final = "simulated\t"
 
 
 class IdentityCheck(NamedTuple):
-    """Result of `check_cluster`. `parsed` has not yet been applied to `state` or `observer`."""
+    """The reducer's inputs after `check_cluster` has determined which cluster a report belongs to.
+
+    Attributes:
+        state: The cluster state to continue with.
+        observer: The reporting server's state, with `other_cluster` set if it belongs to a different cluster.
+        parsed: The parse result, which the caller still has to apply to `state` and `observer`.
+        events: Any events that resulted from the check.
+    """
 
     state: ClusterState
     observer: ObserverState
@@ -72,10 +79,10 @@ def check_cluster(
 
 
 def _by_cluster_id(result: IdentityCheck, observation: Observation) -> IdentityCheck:
-    """Check the server's cluster ID against the other servers.
+    """Set the observer's `other_cluster` if its cluster ID differs from that of the other active servers.
 
-    If the IDs differ, the cluster that responded first is kept, because the monitor automatically connects to all of
-    that cluster's members.
+    The cluster that responded first wins. Group size is not compared, because the monitor automatically connects to all
+    members of that first cluster.
     """
     state, before, parsed, _events = result
     cluster_ids = set()

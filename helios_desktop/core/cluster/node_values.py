@@ -48,8 +48,8 @@ class NodeContext:
     def status_message(self) -> Status:
         """The node's last Helios status message, or an empty `Status` if there is none.
 
-        Use this for fields that are only displayed, because changes to them do not invalidate the health cache. Strings
-        are untrusted input, so format them with `safe_name`.
+        Read display-only fields from this message. A change to such a field does not invalidate the health cache, so a
+        cached copy could be stale. Strings are untrusted input, so format them with `safe_name`.
         """
         # The reader's memory outlives a discarded report, as when the address now leads to another cluster.
         if self.status is None or self.observer.memory is None:
@@ -80,9 +80,9 @@ class NodeValue(Generic[T]):
         topic: The subscription that delivers the value, if any.
         priority: The priority on node cards, or None to omit the value. Narrow cards drop the highest numbers first.
         short_label: Replaces `label` on the cards.
-        is_on_card: Limits a value with a `priority` to the nodes that can report it.
+        is_on_card: Returns False to hide the value on a node's card, for example if the node cannot report it.
         is_stale: Returns whether the value may be out of date.
-        note: Explains a value that the node does not report itself.
+        note: User-facing help for a derived value, such as "Latency is the round trip from the leader."
     """
 
     label: str

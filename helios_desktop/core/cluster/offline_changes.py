@@ -1,7 +1,7 @@
 """Detect cluster changes that happened between two monitoring runs.
 
-These changes produce the usual events, displayed as having happened "by" the time of detection. Each run starts with a
-tick that carries a summary of the previous run, so that a replay produces the same events.
+These changes produce the usual events. Their exact time is unknown, so the detection time is shown as an upper bound.
+Each run starts with a tick that carries a summary of the previous run, so that a replay produces the same events.
 """
 
 from collections.abc import Iterator, Sequence

@@ -24,7 +24,7 @@ StoredEvents = tuple[Event, ...] | None
 def apply_as_recorded(
     state: ClusterState, observation: Observation, stored: StoredEvents
 ) -> tuple[ClusterState, tuple[Event, ...]]:
-    """Apply an observation, preserving the events and incidents from the version that recorded it.
+    """Apply an observation, keeping the recorded events if they come from another application version.
 
     Args:
         state: The state before the observation.

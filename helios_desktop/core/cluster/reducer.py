@@ -91,7 +91,8 @@ class _Update(NamedTuple):
     def message(self) -> DecodedFrame | None:
         """The message that the server pushed, or None if there is none or it is a duplicate.
 
-        Our gateway's "cannot resume" error, sent after every restart, is also omitted because the gap event covers it.
+        Also None for the "cannot resume" error that the bundled gateway sends after a restart, because the lost
+        messages are already reported as a `gap` event.
         """
         frame = self.parsed.frame
         is_reply = self.parsed.is_resumed is False and frame is not None and type(frame.body) is ServerError
@@ -281,7 +282,8 @@ def _update_health(state: ClusterState, update: _Update) -> tuple[ClusterState, 
 def _is_log_import(state: ClusterState, observation: Observation, change: ConnectionChange | None) -> bool:
     """Return whether an observation was imported from etcd logs, which this version ignores.
 
-    Before 0.9.0, a live recording could start with such an import. It ended with one `Phase.CLOSED` without a source.
+    Before 0.9.0, a live recording could start with such an import. The import's end marker, a `Phase.CLOSED` change
+    that names no source, counts as part of the import.
     """
     if change is None:
         return observation.kind is Kind.LOG
@@ -426,7 +428,7 @@ def _connection_events(
 
 
 def _track_events(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
-    """Store events that a later report may complete, and update the observer's inferred and confirmed counts."""
+    """Remember events for deduplication, and count them in the observer's `MessageCounters`."""
     state = remember_events(state, events, missing)
 
     inferred = 0

@@ -88,9 +88,10 @@ class CounterSample(Struct, frozen=True, gc=False):
     """Timestamped counter value, used to compute a rate.
 
     Attributes:
-        delay_ns: Relative transit delay; see `SenderClock`.
-        is_starting: Whether the node may have restarted and has had no leader since. Only used for the commit index,
-            which is not persisted and may therefore come from an old snapshot.
+        delay_ns: Extra time that the message spent in transit, compared with the server's first message.
+        is_starting: Whether the node may have restarted and has had no leader since. Raft does not persist the commit
+            index, so such a node may report an old index and then jump ahead. That jump must not count towards the
+            commit rate.
     """
 
     at_ns: EpochNs
@@ -105,12 +106,12 @@ class CounterSample(Struct, frozen=True, gc=False):
 
 
 class SenderClock(Struct, frozen=True, gc=False):
-    """Mapping from sender timestamps to local arrival times for one message type. See `next_clock`.
+    """State for estimating the transit delay of one message type from its timestamps. Updated by `next_clock`.
 
     Attributes:
         delay_ns: Transit time of the last message relative to the first. May be negative.
         timestamp_us: Last timestamp, in microseconds since the Unix epoch.
-        earliest_ns: Lower bound on the arrival time of a message sent exactly at that timestamp, given `delay_ns`.
+        earliest_ns: Lower bound on the local time that corresponds to `timestamp_us`, including the transit delay.
         latest_ns: Corresponding upper bound, or 0 before the first timestamp. The bounds differ only if timestamps have
             one-second resolution.
         advanced_ns: Time at which the timestamp last advanced, or 0 if it has not since startup or a clock jump.
@@ -190,7 +191,7 @@ class ConnectionState(Struct, frozen=True, gc=False):
     is_catching_up: bool = False
     """Whether the server is resending missed messages. Cleared by the next pong or a disconnect."""
     connected_ns: EpochNs = 0
-    """Start of uninterrupted message delivery. A handover to a new token does not reset it."""
+    """Start time of uninterrupted message delivery. Renewing the token does not count as an interruption."""
 
 
 class Traffic(Struct, frozen=True, gc=False):
@@ -213,8 +214,8 @@ class Traffic(Struct, frozen=True, gc=False):
     clock_offset_ns: OffsetNs | None = None
     """Offset of the server's clock from the local clock, positive if the server is ahead.
 
-    The value is the smallest offset consistent with the last ping, so it is 0 if the round-trip time can explain the
-    difference.
+    The offset is measured with a ping, so it is only accurate to within the round-trip time. The estimate closest to
+    zero is used, so that network delay is not mistaken for clock skew.
     """
 
     @property
@@ -239,11 +240,12 @@ class Freshness(Struct, frozen=True, gc=False):
 class IntervalMean(Struct, frozen=True, gc=False):
     """Mean latency of one RPC type between two messages, derived from cumulative statistics.
 
-    Start with `IntervalMean()` and call `next_mean` for each latency message. A server may report a sliding window
-    instead of totals, so a mean is only computed after several messages have been consistent with totals.
+    Start with `IntervalMean()` and call `next_mean` for each latency message. The calculation would be wrong for a
+    server that reports a sliding window, so no mean is computed until several updates have looked cumulative.
 
     Attributes:
-        fits: Number of consistent message pairs. An inconsistent pair resets it to a large negative value.
+        fits: Counter of updates that looked cumulative. An update that cannot be cumulative sets it far below zero,
+            which suppresses `mean_ms` for about an hour.
         digits: Maximum number of decimal places seen in a reported average, used to estimate the rounding error.
         mean_ms: Mean latency over the last interval, or None if there were no RPCs, `fits` is too low, or the rounding
             error is too large.
@@ -299,14 +301,17 @@ class ObserverState(Struct, frozen=True, gc=False):
     raft_disabled: Sourced[str] | None = None
     """REST response indicating that Raft is disabled. Cleared by a status or a disconnect."""
     other_cluster: Sourced[str] | None = None
-    """The server's cluster ID or member list, if it belongs to a different cluster. `report` then has no status."""
+    """The server's cluster ID or member list if it belongs to a different cluster, otherwise None.
+
+    While this is set, the server's statuses are discarded instead of being stored in `report`.
+    """
     status_clock: SenderClock = SenderClock()
     metrics_clock: SenderClock = SenderClock()
     """Sender clock for metrics. Separate from `status_clock`, since timestamps may differ by message type."""
     resent_ns: EpochNs = 0
-    """Time at which our gateway last resent its current metrics, or 0 if it never did.
+    """Arrival time of the last metrics message that the gateway marked as resent, or 0 if there was none.
 
-    The age of resent metrics is unknown.
+    Resent values were measured at an unknown earlier time, so they would distort rates.
     """
     commit_sample: CounterSample | None = None
     """Previous commit index sample, used to compute the commit rate."""
@@ -383,9 +388,10 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def gone_ns(self) -> int:
-        """Upper bound on the time at which the member went down, assuming that it did, or 0 if unknown.
+        """The latest time at which an unresponsive member can have gone down, or 0 if unknown.
 
-        This is when the connection failed or the next message was due, whichever came first.
+        This is when the connection failed or the next message was due, whichever came first. The property does not
+        check whether the member is actually down.
         """
         last_ns = self.last_activity_ns
         due_ns = last_ns and last_ns + self.capabilities.status_period_ns
@@ -549,10 +555,10 @@ class WriteHistory(Struct, frozen=True, gc=False):
     Attributes:
         highest: Highest `MemberStatus.progress` of any member, with the status that first reported it.
         advances: Recent increases in `highest`, oldest first. Stored as "rises" in checkpoints.
-        since_ns: Start of the period in which no write can have been missed.
+        since_ns: Start of uninterrupted monitoring. Writes before this time may have been missed.
         led_ns: Last time at which a leader was confirmed to have a majority.
-        slowed_ns: Start of the recent period of slow writes, or 0 if there is none.
-        slow_ns: Last time at which writes were slow in that period, or 0 if there is none.
+        slowed_ns: Time at which writes first became slow, or 0. Reset after ten minutes without slow writes.
+        slow_ns: Time at which writes were last slow, or 0. Reset together with `slowed_ns`.
     """
 
     highest: Sourced[int] | None = None
@@ -569,8 +575,10 @@ class DataLoss(Struct, frozen=True, gc=False):
     Attributes:
         node: The affected member, or "" for the whole cluster.
         detail: A description of the evidence, such as `the term fell from 7 to 1`.
-        old_term: The term that must be reached again to rule out the loss, or None if the term did not decrease.
-        old_progress: The revision or index that must be reached again, or None if only the term matters.
+        old_term: The term before the suspected loss, or None if the term did not decrease. The loss can only be ruled
+            out if this term is reached again.
+        old_progress: The revision or commit index before the loss, used like `old_term`, or None if only the term is
+            checked.
         is_confirmed: Whether later reports confirmed the loss. A delayed message or a process that is still starting
             can look like data loss.
     """
@@ -586,7 +594,8 @@ class MemberChange(Struct, frozen=True, gc=False):
     """A membership change or member restart.
 
     Attributes:
-        kind: "added", "removed", "restarted", or "dropped" from a list without the consent of a quorum.
+        kind: "added", "removed", "restarted" or "dropped". A dropped member was removed without a quorum's agreement,
+            as with `--force-new-cluster`.
         node: The member's name.
         after_ns: The earliest time at which the change may have happened.
         at_ns: The time at which the monitor detected the change.
@@ -608,8 +617,8 @@ class LastSeen(Struct, frozen=True, gc=False):
         term: The term of that leader, if known.
         commit_index: The highest reported commit index, or 0 if unknown.
         started_ns: Process start times, by member name.
-        nodes_by_server: The current or removed member on which each server reported, by `ObserverState.name`.
-        colour_slots: The run's `ClusterState.all_colour_slots`, which the next run adopts.
+        nodes_by_server: Mapping from `ObserverState.name` to that server's member ID, including removed members.
+        colour_slots: Each member's colour assignment, so that members keep their colours in the next run.
     """
 
     at_ns: Annotated[Int64, TimeKind.INSTANT]
@@ -623,7 +632,13 @@ class LastSeen(Struct, frozen=True, gc=False):
 
 
 class DirtyLevel(StrEnum):
-    """Scope of the recomputation needed at the next health evaluation. See `health_cache.py`."""
+    """Part of the cached health evaluation that must be recomputed. See `health_cache.py`.
+
+    Attributes:
+        NOTHING: No message has changed the state since the last evaluation.
+        FIGURES: Only routine messages have arrived, so just the statistics need refreshing.
+        VERDICT: The health status may have changed, so a full evaluation is needed.
+    """
 
     NOTHING = auto()
     FIGURES = auto()
@@ -642,7 +657,8 @@ class ClusterState(Struct, frozen=True, gc=False):
         nodes: Last known statistics by member ID.
         health: Health as of the last tick or role change. Use `assess` to also check for staleness.
         term: Highest term reported by any member. For display, use `health.term`.
-        has_peer_reports: Whether any server has reported its peers' reachability. If not, see `unresponsive.py`.
+        has_peer_reports: Whether any server has reported its peers' reachability. Without such reports,
+            `unresponsive.py` infers failures from servers that stop responding to the monitor.
         mixes_simulation: Whether a simulation has replaced a real cluster seen in this run or an earlier one.
         writes: Recent write activity.
         leaderships: Periods with a known leader.
@@ -652,7 +668,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         blind_spans: Periods without a status from any server.
         role_spans: Recent role history by member ID, oldest first. Includes recently removed members.
         changes: Membership changes and restarts in the last few minutes, oldest first.
-        pending_events: Recent events that another report may complete.
+        pending_events: Recent events, kept so that a second report of the same change can be merged into them.
         data_losses: Suspected and confirmed data losses in the last few minutes.
         open_incidents: Unresolved incidents.
         resolved_ns: End time of the last closed incident that affected health. Later incidents cannot start earlier.
@@ -660,7 +676,7 @@ class ClusterState(Struct, frozen=True, gc=False):
         last_tick: Most recent tick, if any. Ticks arrive once per second, so a gap means that the monitor was
             suspended.
         logged_until_ns: End of the history imported from etcd logs. Only set in recordings from before 0.9.0.
-        late_ns: Time of the last late tick, or 0.
+        late_ns: Last time at which the monitor noticed that its own tick was overdue, or 0 if it never was.
         last_sleep: Last period without ticks, if any. See `monitor_stalls.py`.
         last_seen: Values from the previous run that have not yet been compared with a report.
         outdated: Scope of the recomputation needed at the next health evaluation.
@@ -731,9 +747,10 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def source(self) -> str:
-        """The cluster's key in `SOURCES`.
+        """The cluster type, as a key of `SOURCES`.
 
-        Other sources take precedence over `HELIOS_SOURCE`, so a gateway that only relays their observations is ignored.
+        A Helios gateway may relay observations from another type of cluster, such as etcd. The result is therefore
+        `HELIOS_SOURCE` only if no observer has a different source.
         """
         sources = (observer.source for observer in self.observers.values())
         return next((source for source in sources if source != HELIOS_SOURCE), HELIOS_SOURCE)
@@ -787,7 +804,8 @@ class ClusterState(Struct, frozen=True, gc=False):
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case.
 
-        A candidate is called "leaderless" if the servers lack `Capabilities.reports_candidates`.
+        `Role.CANDIDATE` is displayed as "leaderless" if the servers do not report that role explicitly
+        (`Capabilities.reports_candidates`).
         """
         return next(
             (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value

@@ -29,8 +29,8 @@ class SeedHistory(Protocol):
 
     Attributes:
         since_ns: The start time of the history.
-        observations: The remaining history, oldest first. Exhausting it switches the demo to real time, so only
-            the first monitor gets it.
+        observations: The unread observations, oldest first. They can be consumed only once, so only the first monitor
+            receives them. After the last one, the demo switches to real time.
     """
 
     since_ns: EpochNs
@@ -64,11 +64,12 @@ class ClusterConfig:
         saved_id: The ID of the saved cluster, or "" if it is not saved.
         begins_history: Whether a saved cluster without a journal starts a new one, rather than adopting an existing
             journal with matching addresses.
-        former_addresses: The open cluster's addresses before it was edited, used to find its journal.
+        former_addresses: The addresses from before the user edited the cluster, used to find its existing journal.
         metrics_port: The members' metrics port, or 0 to try the usual ports.
         seed_history: The demo's seed history, which a monitor applies before connecting, or None.
         remark: A user-facing notice about how a recording was made, or "" for none.
-        is_unattended: Whether no user is present, in which case even a login that has never worked is retried.
+        is_unattended: Whether the monitor runs without a user. If so, a failed login is retried even if the credentials
+            have never worked.
         read_credentials: Reloads the credentials from their file or the keyring, returning None if there are none. The
             field itself is None if the credentials cannot change.
         keeps_recent_only: Whether to keep only the last few minutes in memory, for monitors without a GUI.
@@ -115,7 +116,7 @@ class ClusterConfig:
         return replace(self, name=other.name, environment=other.environment, colour=other.colour)
 
     def endpoint(self, address: Address) -> Endpoint:
-        """Build the endpoint for one server, enforcing the credential scope.
+        """Build the endpoint for one server, after checking that it is approved to receive the credentials.
 
         Every connection obtains its credentials through this method.
 
@@ -174,7 +175,8 @@ class ClusterConfig:
     def is_approved(self, address: Address) -> bool:
         """Return whether a server may receive the credentials.
 
-        A discovered etcd member is approved if all the servers that could have listed it are approved.
+        An automatically discovered etcd member is approved only if all configured servers are, because any of them
+        could have supplied its address.
         """
         if self.credentials.scope is None or not self.credentials.has_secret:
             return True
@@ -182,7 +184,10 @@ class ClusterConfig:
         return not self.unapproved if is_discovered else self.scope.allows(Destination.of(address, self.tls))
 
     def scoped_credentials(self, approved: Iterable[Destination] = ()) -> Credentials:
-        """Return the credentials restricted to `scope` plus `approved`, for use in a modified configuration."""
+        """Return a copy of the credentials that may only be sent to `scope` and the `approved` destinations.
+
+        Use this when deriving a configuration with different addresses, so that new hosts are not approved implicitly.
+        """
         return replace(self.credentials, scope=self.scope | Scope(frozenset(approved)))
 
     def with_approval(self, destinations: Iterable[Destination]) -> "ClusterConfig":

@@ -60,7 +60,10 @@ class ConnectionType:
 
 
 def _as_gateway(text: str) -> str:
-    """Add ws:// or wss:// to a gateway address whose port would otherwise imply another source."""
+    """Force an address to be parsed as a Helios gateway by giving it a ws:// or wss:// scheme if necessary.
+
+    For example, `host:2379` would otherwise be taken for an etcd member because of its port.
+    """
     with suppress(AddressError):
         address = parse_address(text)
         if not address.is_helios and ("://" not in text or text.lower().startswith("http")):

@@ -1,12 +1,13 @@
 """Storage for the credentials of saved clusters, together with their scopes.
 
 A scope lists the hosts to which the credentials may be sent. The password and the token are separate keyring entries,
-as in 0.8.0. A third entry contains the scope and the digests of the secrets that it applies to. A keyring has no
-transactions, but if a crash or another process mixes the entries of two writes, the digests do not match and no host is
-approved.
+as in 0.8.0. A third entry contains the scope and the digests of the secrets that it applies to. Keyrings have no
+transactions, so a crash or a concurrent write could pair a secret with the wrong scope. The digests detect this, in
+which case no host is approved.
 
-Secrets stored by 0.8.0 have no scope entry. They keep the hosts that their cluster had when this version first used it.
-These legacy scopes are pinned in a file, which also works while the keyring is locked.
+Secrets stored by 0.8.0 have no scope entry. The first time such a cluster is used after the upgrade, its hosts are
+recorded as its "legacy scope". Legacy scopes are stored in a file, so they can be recorded even while the keyring is
+locked.
 """
 
 import hashlib
@@ -33,7 +34,10 @@ _log = logging.getLogger(__name__)
 
 
 class _ScopeEntry(Struct):
-    """A stored scope. Hosts are grouped by their TLS settings, because Windows limits the size of an entry."""
+    """Keyring entry that lists the hosts to which a cluster's secrets may be sent.
+
+    Windows limits the size of an entry, so hosts with the same TLS settings are grouped to save space.
+    """
 
     digests: frozenset[str]
     groups: list[tuple[Destination, list[str]]]
@@ -141,9 +145,10 @@ class CredentialStore:
     # Legacy scopes
 
     def pin_legacy_scope(self, cluster: SavedCluster) -> frozenset[Destination]:
-        """Return the scope of any secret that 0.8.0 stored for a cluster. Call it before changing the cluster.
+        """Return the hosts approved for a secret saved by version 0.8.0, which stored no scope.
 
-        The first call records the cluster's current hosts. If the file is unreadable, the scope is empty.
+        The first call records the cluster's current hosts in the legacy scopes file. Call this before editing the
+        cluster, so that newly added hosts are not approved too. If the file is unreadable, no host is approved.
         """
         scopes = self._read_legacy_scopes()
         if scopes is None or not cluster.id:

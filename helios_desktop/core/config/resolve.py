@@ -96,7 +96,8 @@ class ApprovalNeededError(InvalidSourceError):
     """A stored secret is not approved for all hosts and TLS settings of its cluster.
 
     Attributes:
-        config: The resolved cluster, for a caller that can ask the user. It withholds the secret until approved.
+        config: The resolved configuration, which does not send the secret to unapproved hosts. An interactive caller
+            can ask the user, and then continue with `config.with_approval`.
     """
 
     def __init__(self, config: ClusterConfig) -> None:

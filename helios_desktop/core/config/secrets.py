@@ -124,7 +124,7 @@ class Secrets:
 
     Attributes:
         warn: Shows a warning if the keyring is slow to respond or fails to delete a secret. Logs it by default.
-        on_answer: Called if the keyring responds after `WAITING` was shown.
+        on_answer: Called when a slow keyring finally responds, after the user was warned that it may be locked.
     """
 
     def __init__(self, find: Callable[[], Keyring | None] = find_keyring) -> None:
@@ -189,7 +189,10 @@ class Secrets:
             return secret
 
     def has_read_failed(self, saved_id: str) -> bool:
-        """Return whether the keyring may have a secret of this cluster that the last `get` could not read."""
+        """Return whether the last attempt to read one of the cluster's secrets from the keyring failed.
+
+        If so, the secret may exist even though `get` returned None.
+        """
         return any((saved_id, kind) in self._unreadable for kind in KINDS)
 
     async def set(self, saved_id: str, kind: SecretKind, secret: str) -> None:

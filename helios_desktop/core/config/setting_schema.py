@@ -26,7 +26,7 @@ class Setting(Struct, frozen=True):
         default: The default value.
         about: One or two sentences of help.
         unit: The text shown after a number.
-        example: A value in TOML syntax; for a table, a whole line.
+        example: An example value in TOML syntax. For a table-valued setting, a complete `key = value` line.
         choices: The label in the dialog for each allowed value, in display order.
     """
 
@@ -165,9 +165,10 @@ def _fields(of: inspect.Type) -> Sequence[inspect.Field]:
 
 
 def initial_value(of: inspect.Type) -> Any:
-    """Return the starting value for a new entry of a settings table whose values have the type `of`.
+    """Return the initial value for a new entry in a table-valued setting.
 
-    The value is an empty set, a number's minimum (or 0), the first choice of a Literal, True, or else "".
+    The result depends on `of`, the entry's type: empty for a set, the minimum (or 0) for a number, the first choice for
+    a Literal, True for a bool, and "" for anything else.
     """
     match of:
         case inspect.FrozenSetType():

@@ -179,8 +179,8 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
         Args:
             kind: The kind of alert.
-            saved_id: The `SavedCluster.id`, or "" for a cluster that is not saved. Its entry in `clusters`, if any,
-                replaces `kinds`.
+            saved_id: The `SavedCluster.id`, or "" for a cluster that is not saved. A per-cluster setting in `clusters`
+                overrides the global `kinds` setting.
         """
         return kind in self.clusters.get(saved_id, self.kinds)
 

@@ -67,8 +67,8 @@ def read_config_text(path: Path, *, must_exist: bool = False) -> str:
     """Read a UTF-8 file, preserving its line endings. Return "" if the file is missing.
 
     Raises:
-        FileError: The file is unreadable, is not UTF-8, or is missing and `must_exist` is set. As root, also if another
-            user can change the file.
+        FileError: The file is unreadable, is not UTF-8, or is missing and `must_exist` is set. Also raised when running
+            as root if another user can modify the file.
     """
     try:
         path.stat()  # a missing file is not an error, even in an untrusted folder

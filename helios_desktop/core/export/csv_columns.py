@@ -25,15 +25,19 @@ _FORMULA_STARTS: Final = {
     delimiter: re.compile(rf"\A(?=[\t\r\n])|(?:\A|[{others}|\r\n]){_FORMULA}")
     for delimiter, others in {",": ";\t", "\t": ";,"}.items()
 }
-"""Patterns that locate formula injection points, keyed by the file's delimiter.
+"""Patterns that find where a spreadsheet could read a formula in a cell, keyed by the file's delimiter.
 
-They also match after other delimiters, because a spreadsheet that splits on those ignores the cell quoting.
+A formula can also start in the middle of a cell, as in `a;=1+1`. A spreadsheet that expects semicolons would split this
+cell in two, even if it is quoted.
 """
 _SEPARATOR_IN_JSON: Final = re.compile(f"[;|]{_FORMULA}")
 _COERCIBLE: Final = re.compile(
     r"(?!(?:0|[1-9]\d{0,10})\Z)\d+(?:[.,:/-]\d+){0,2}(?:e[+-]?\d+)?", re.IGNORECASE | re.ASCII
 )
-"""Pattern for names that a spreadsheet would coerce to a date or number, such as 1-2, 0012, 12e3 or 16 digits."""
+"""Pattern for names that a spreadsheet would alter by converting them to a date or number.
+
+Examples are `1-2`, `0012`, `12e3` and a 16-digit ID.
+"""
 _MAX_CELL_LENGTH: Final = 32_767
 """Maximum number of characters in an Excel cell. Excel splits a row that has a longer cell."""
 

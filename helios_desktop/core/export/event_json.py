@@ -125,9 +125,10 @@ def event_data(event: Event) -> tuple[Any, dict[str, Any]]:
 
 
 def evidence_record(observation: Observation) -> dict[str, object]:
-    """Return a JSON reference to an observation: `reported_by`, `connection` (the epoch), `received_at` and `kind`.
+    """Return a JSON object that identifies an observation, without including its text.
 
-    Messages also include `type`, REST responses and log lines `source`, and connection changes `phase`.
+    The keys are `reported_by`, `connection` (the connection counter), `received_at` and `kind`. A message also has
+    `type`. A REST response or log line also has `source`, and a connection change also has `phase`.
     """
     record: dict[str, object] = {
         "reported_by": observation.observer,

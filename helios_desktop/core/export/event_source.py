@@ -35,7 +35,10 @@ class TimelineCache:
 
     @contextmanager
     def use(self, source: "EventSource") -> Iterator[tuple[JournalReader | None, Timeline]]:
-        """Yield the reader and timeline for `source`. No journal transaction is held between uses."""
+        """Yield the journal reader (None if there is no file) and the cached timeline for `source`.
+
+        No database transaction stays open after the `with` block.
+        """
         try:
             with self._lock, ExitStack() as stack:
                 if self._opened is None:
@@ -89,7 +92,7 @@ class EventSource:
         """Open a snapshot of the source for use by one thread. Data recorded after opening is not visible.
 
         Yields:
-            A reader for the rows matching `query`. Its methods raise the same errors.
+            A reader for the rows matching `query`. Its methods can also raise the errors listed below.
 
         Raises:
             RecordingError: The file cannot be read.

@@ -41,7 +41,7 @@ class ExportRequest:
         exported_at_ns: The current time, for the metadata.
         query: Selects the rows. The default excludes periodic messages and minor events.
         zone: The time zone for CSV, Markdown and log output, or None for local time.
-        is_complete: False if the export ended before the requested time.
+        is_complete: False if data was lost or recording stopped early.
     """
 
     format: Format
@@ -56,7 +56,7 @@ class ExportResult:
     """The result of an export.
 
     Attributes:
-        count: The number of lines below the header: rows, groups of rows in Markdown, or observations.
+        count: Number of exported rows or observations. In Markdown, a group of repeated rows counts as one.
         warning: Missing-data warning that must be shown to the user, or "" if there are no gaps.
     """
 

@@ -64,8 +64,8 @@ def frame_line(observation: Observation) -> str:
 def log_line(row: Row, event: Event | None, zone: tzinfo | None) -> str:
     """Format a row like the documented Go client's log: a whole-second timestamp, then JSON with sorted keys.
 
-    `summary`, `duration` and `end` are added, as is `node`, which most messages omit. Rows without a received message
-    use the same format, plus `reported_by` and, if inferred, `derived`.
+    The JSON is the received message plus the row's `summary`, `node`, `nodes`, `duration` and `end`, where set. If the
+    row has no message, a substitute is built from its `type`, `timestamp`, `data`, `reported_by` and `derived` fields.
 
     Args:
         row: The timeline row.
@@ -190,7 +190,8 @@ def format_of(name: str | PurePath, otherwise: Format) -> Format:
 
     Args:
         name: The file name. Case does not matter.
-        otherwise: Fallback for unknown extensions. Also preferred when formats share an extension (`.jsonl`).
+        otherwise: Format to return for an unknown extension. It also breaks the tie if it is one of several formats
+            that use the extension, as with `.jsonl`.
     """
     suffix = PurePath(name).suffix.lower()
     return next((found for found in (otherwise, *Format) if found.suffix == suffix), otherwise)

@@ -17,13 +17,14 @@ def graph_table(
 ) -> str:
     """Format samples as a table with a header and one row per timestamp.
 
-    A week of data takes seconds, so call this in a worker thread.
+    Formatting a week of data takes several seconds, so call this in a worker thread.
 
     Args:
         columns: Samples by column heading. If two samples share a timestamp, the higher value is used.
-        times: The time zone. The relative style uses local time.
+        times: Selects the time zone for timestamps. `TimeStyle.RELATIVE` is treated as local time.
         separator: A comma or a tab.
-        senders: The result of `senders_of`, used for a final "Sent by" column.
+        senders: (start time, node) pairs from `senders_of`. If given, a final "Sent by" column names the node that
+            measured each row.
     """
     times_s = np.unique(np.concatenate([np.empty(0), *(samples.times_s for samples in columns.values())]))
     table = np.full((len(columns), len(times_s)), np.nan)

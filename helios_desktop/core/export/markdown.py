@@ -53,7 +53,8 @@ def markdown_header(reader: SourceReader, meta: ExportMetadata, zone: tzinfo | N
 def _end_states(reader: SourceReader, meta: ExportMetadata) -> Sequence[ClusterState]:
     """Return each session's last cluster state within the exported time range.
 
-    If the range ends in the past, a live cluster's current health is not used.
+    For a live cluster, a range that ends in the past is looked up in the journal. If there is no journal, the current
+    state is returned with its health and open incidents cleared.
     """
     live = reader.source.live
     if meta.span_ns is None:

@@ -25,7 +25,7 @@ from helios_desktop.core.timeline.row import ALL_KINDS, Query, Row
 from helios_protocol.timestamps import NS_PER_MS, EpochNs, format_timestamp, timestamp_or_none
 
 _NOT_COUNTS: Final = frozenset({"node_id", "protocol", "clock_offset_ms"})
-"""Gateway quality keys that are not summed when merging sessions."""
+"""Keys in a gateway's data quality statistics that are not counts, and so must not be summed across sessions."""
 _DOWNTIME_CAUSES: Final = frozenset({"stopped", "frozen", "silent"})
 """Fault causes that mean a node was down, so losing the connection to it does not count as missing data.
 
@@ -60,9 +60,10 @@ class ExportMetadata:
         downtime_gaps: Gaps that the timeline already reports as node downtime.
         unrecorded: Periods that were not recorded, or only partially.
         notes: User notes in the range.
-        quality: The result of `merged_quality`, counted from the start of each run in the range.
+        quality: Counts of lost and malformed messages (see `merged_quality`). They are cumulative per session, so they
+            may include messages from before the range.
         dropped_events: Number of older events that are no longer retained.
-        is_complete: False if the export ended before the requested time.
+        is_complete: False if data was lost or recording stopped early.
         span_ns: Recorded part of the selected range, or None if none of it was recorded.
         states: Each session's final state in the range, oldest first. A live session contributes its current state.
     """
@@ -88,7 +89,7 @@ def read_meta(opened: SourceReader, *, exported_at_ns: EpochNs, is_complete: boo
     Args:
         opened: The source. Gaps and notes outside its query's time range are omitted.
         exported_at_ns: The current time.
-        is_complete: False if the export ended before the requested time.
+        is_complete: False if data was lost or recording stopped early.
 
     Raises:
         sqlite3.Error: The file cannot be read.
@@ -155,7 +156,8 @@ def states_of(reader: JournalReader, event_filter: EventFilter, *, without_last:
     Args:
         reader: The journal or recording.
         event_filter: Only its time range is used.
-        without_last: Skip the file's last session. Use this for a live session, since replaying can take seconds.
+        without_last: Skip the file's last session. If that session is live, its state is already in memory, and
+            rebuilding it from the file could take seconds.
 
     Raises:
         sqlite3.Error: The file cannot be read.

@@ -101,7 +101,7 @@ def write_report(
     Args:
         path: Output file, which is replaced atomically and left untouched on error.
         source: The journal or recording.
-        event_filter: Sets the report's time range. Its other conditions select the events listed with evidence.
+        event_filter: Sets the report's time range. Its other conditions only filter the detailed event list.
         zone: The time zone, or None for local time.
         progress: Called with the completed fraction, from 0 to 1.
         about: The `Incident.key` of a single incident to describe; the others are only listed. By default, the most

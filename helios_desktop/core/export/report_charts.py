@@ -85,7 +85,8 @@ class Bar:
     """A lane segment, or a shaded period behind the graphs.
 
     Attributes:
-        kind: A `SegmentKind`, "tint", "stop" or "hatch".
+        kind: A `SegmentKind` for a lane segment. Shaded periods use "tint" (non-critical fault), "stop" (write outage)
+            or "hatch" (data gap).
         x: The left edge, in percent of the chart's width.
         width: The width, in percent.
         text: The visible label, or "".
@@ -227,7 +228,7 @@ class Curve:
         return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[columns].ravel(), np.empty(0))
 
     def usual(self, unusual: Sequence[RangeS]) -> float | None:
-        """Return the curve's baseline (see `baseline_value`), excluding the `unusual` periods."""
+        """Return the curve's typical value (its time-weighted median), ignoring samples in the `unusual` periods."""
         columns = self.columns
         times_s = self.extremes().times_s[::2]
         is_held = np.isfinite(self._held)
@@ -289,7 +290,7 @@ class Curves:
 
         Args:
             store: The samples of the block.
-            until_ns: End of the block's run, which limits forward-filling.
+            until_ns: End of the block's recording session. Gauges and totals keep their last value until then at most.
             is_new_run: Whether the monitor restarted before this block, which breaks all lines.
         """
         if is_new_run:
@@ -316,7 +317,7 @@ class Curves:
     def graphs(self, state: ClusterState) -> Iterator[tuple[GraphDefinition, Lines]]:
         """Yield the definition and (line, curve) pairs of each graph with data. `state` supplies the line names.
 
-        Latency without percentiles gets one graph per RPC type.
+        If the server reports average latency instead of percentiles, each RPC type has its own latency graph.
         """
         curves = {key: curve for key, curve in self._curves.items() if curve.columns}
         for definition in self._definitions(curves):
@@ -356,9 +357,9 @@ class ReportGraph(NamedTuple):
 
     Attributes:
         title: The name of the graph.
-        extreme: The value beside the graph, such as `1.8 s`.
-        word: "peak", "lowest" or "".
-        usual: Baseline shown with that value, such as `usually 4.6 ms`.
+        extreme: The worst value, formatted for display beside the graph, such as `1.8 s`.
+        word: Label for `extreme`: "peak", "lowest" or "".
+        usual: Typical value for comparison with `extreme`, such as `usually 4.6 ms`.
         lines: The lines with their labels.
         ticks: Position and label of each tick of the value axis.
         threshold: Position and label of the warning threshold, or None if no line exceeds it.
@@ -393,10 +394,11 @@ def graph(
         lines: Its lines, as `Curves.graphs` yields them.
         span: Start and end of the time axis.
         colours: The colours by member name.
-        during: Start and end of the incident whose extreme is shown, or None for the peak of the whole range.
-        affected: Members affected by that incident, whose lines are preferred for the extreme.
+        during: Time range of an incident. The worst value in this range is shown beside the graph. If None, the peak of
+            the whole graph is shown.
+        affected: Members affected by the incident. The worst value is taken from their lines if possible.
         unusual: Periods to exclude from the baseline.
-        senders: The result of `senders_of`.
+        senders: (start time, node) pairs that identify which node measured the latency (see `senders_of`).
     """
     names = list(dict.fromkeys(line.name for line, _ in lines))[:_MAX_LINES]  # a member can have several series
     lines = [(line, curve) for line, curve in lines if line.name in names and line.is_drawn]
@@ -524,7 +526,7 @@ def chart(
         curves: The filled curves, whose `span` is the range of the chart.
         clock: Formats the times.
         description: The incident whose extreme values are shown, or None for an overview.
-        rows: The result of `Timeline.periods`.
+        rows: Timeline rows that have a duration, such as faults (see `Timeline.periods`).
     """
     span = curves.span
     periods = list(_periods(summary))

@@ -28,11 +28,15 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _DESCRIBED: Final = ("term", "commit_rate")
-"""Graphs without a meaningful worst value. The "Leader" and "Writes" findings cover them instead."""
-_MAX_WAIT_NS: Final = 7 * NS
-"""Maximum time to allow for the first reports after a session starts, before data counts as missing.
+"""Keys of graphs that have no meaningful worst value.
 
-The allowance is normally the time for which a report stays valid, but for log lines that would be far too long.
+The report describes these metrics in prose instead, under "Leader" and "Writes".
+"""
+_MAX_WAIT_NS: Final = 7 * NS
+"""Maximum grace period at the start of a session, during which a lack of data is not reported as a gap.
+
+The grace period normally equals the time until a server's status becomes stale (`valid_ns`). It is capped because that
+time is very long for log sources.
 """
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
@@ -44,7 +48,7 @@ class MeasurementSummary(NamedTuple):
     Attributes:
         title: The title of the graph.
         worst: The worst value, with its unit.
-        word: "peak" or "lowest".
+        word: Label for `worst`: "peak" or "lowest".
         usual: The median of the member with the worst value, with its unit.
         limit: The warning threshold, or "" if there is no fixed threshold.
         member: The members that had the worst value, or "all".
@@ -72,7 +76,7 @@ class RangeChecks:
         findings: (topic, text) pairs, with topics such as "Leader" and "Writes".
         measured: The worst value of each graph, starting with graphs that have a threshold.
         unchecked: Messages describing what could not be checked.
-        lines: Condensed version for the terminal. The first line is appended to "no incidents".
+        lines: Short summary for terminal output. The first item continues the line that says "no incidents".
     """
 
     findings: Sequence[tuple[str, str]]
@@ -177,9 +181,10 @@ def _observed_ns(summary: RangeSummary) -> int:
 
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
-    """Return how much of the observed time is not accounted for by `known_ns`.
+    """Return the monitored time without data, given the time with data (`known_ns`).
 
-    Returns 0 if the remainder is short enough to be the wait for each session's first reports, unless `known_ns` is 0.
+    Every session starts with a short wait for the first messages, so a difference within that grace period is returned
+    as 0. The grace period does not apply if there was no data at all.
     """
     valid_ns = max((observer.valid_ns for observer in summary.end.observers.values()), default=0)
     wait_ns = min(_MAX_WAIT_NS, valid_ns) * len(summary.sessions)

@@ -44,7 +44,7 @@ class RecordedRange:
     Attributes:
         reader: The file, which is open only within the `with` block.
         manifest: The description of the whole file.
-        span: Start and exclusive end. It is never empty, even if nothing was recorded.
+        span: Start and exclusive end of the range. It is at least 1 ns long, even if nothing was recorded.
         summary: The sessions, gaps and incidents in the range.
     """
 
@@ -99,7 +99,7 @@ def read_range(source: Path, since_ns: EpochNs | None, until_ns: EpochNs | None,
 def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> RangeNs:
     """Clip the requested range to the recording.
 
-    The result is never empty, since chart positions are relative to it.
+    The result is at least 1 ns long, because chart positions are computed by dividing by its length.
     """
     if manifest.first_ns is None or manifest.last_ns is None:
         first_ns = since_ns or until_ns or time.time_ns()

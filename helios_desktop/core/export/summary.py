@@ -275,7 +275,8 @@ class _SummaryBuilder:
     def _period(self, incident: Incident) -> str:
         """Format an incident's observed time range.
 
-        The start time alone would be misleading, because the fault that is mentioned first may have started later.
+        The end is included because an incident can have several faults. A single time would be read as the start of the
+        first fault listed, which may have started later.
         """
         since = self._time(incident.since_ns)
         until = self._time(max(row.until_ns for row in self._rows_of(incident)))

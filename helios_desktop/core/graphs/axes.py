@@ -143,8 +143,9 @@ class AxisRange(NamedTuple):
     def position(self, values: Floats) -> Floats:
         """Return the y coordinates at which to plot values. For heights from 0 to 1, use `shares`.
 
-        On a log scale, this is `log10(value)`, and values below `low`, such as 0, count as `low`. On a linear scale,
-        it is `value / (top - low)`, because Qt draws nothing through a transform with a tiny factor.
+        A log scale returns `log10(value)`, after clamping the value to at least `low`. A linear scale returns `value /
+        (top - low)`. Without this normalization, large values would need a tiny scale factor, at which Qt draws
+        nothing.
         """
         return np.log10(np.maximum(values, self.low)) if self.is_log else values / (self.top - self.low)
 
@@ -174,7 +175,7 @@ class AxisRange(NamedTuple):
         """Return the height (0 at the bottom, 1 at the top) and label of each grid line, from the top down.
 
         Args:
-            text: Formats a value. All labels share one unit, which a linear scale shows only at the top.
+            text: Formats a value. All labels use the same unit. On a linear scale, only the top label includes it.
             max_ticks: Approximate number of ticks on a log scale. A linear scale always has three lines.
         """
         if self.is_log:
@@ -209,10 +210,10 @@ def axis_range(
 
     Args:
         values: At least one value.
-        usual: The median. The scale is logarithmic if the peak is over 20 times as high; 0 keeps it linear.
+        usual: The median value. A log scale is chosen if the peak exceeds 20 times the median. Pass 0 to disable this.
         is_whole: Whether the values are integers, so that the ticks should be too.
-        is_level: Whether only differences matter. The scale is then linear, and starts just below the lowest value if
-            that is far from zero.
+        is_level: Whether changes matter more than magnitude, as with a Raft term. If so, the axis defaults to linear,
+            and may start just below the lowest value instead of at zero.
         is_log: Force a log or linear scale, or None to choose automatically. Negative values force a linear scale.
     """
     lowest = float(values.min())

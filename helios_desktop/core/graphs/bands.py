@@ -16,7 +16,7 @@ from helios_protocol.topics import Topic
 
 
 class Band(NamedTuple):
-    """A possible write outage or a data gap. Only data gaps are hatched.
+    """A shaded time range on a graph, marking a possible write outage or a data gap.
 
     Attributes:
         outage: The outage, or None for a data gap.
@@ -30,7 +30,10 @@ class Band(NamedTuple):
 
     @property
     def text(self) -> str:
-        """Label including the outage duration shown in the timeline, or "" for a data gap."""
+        """The band's label, such as "writes probably stopped", or "" for a data gap.
+
+        Once the outage has ended, the label includes the same duration as the timeline.
+        """
         if (outage := self.outage) is None:
             return ""
         if not (outage.is_lasting or outage.has_minimum):

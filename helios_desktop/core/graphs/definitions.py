@@ -81,7 +81,7 @@ class GraphLine(NamedTuple):
         has_sender: Whether the line aggregates one node's RPCs to all its peers. `senders_of` identifies the node.
         is_total: Whether the values are cumulative since the server started.
         is_drawn: False for legend-only lines, which do not affect the axis.
-        sender: The node that measured the line, once `GraphRow` has split it by sender; otherwise "".
+        sender: The node that sent those RPCs. It is "" until `GraphRow` splits the line into one line per sender.
     """
 
     name: str
@@ -206,7 +206,7 @@ class GraphDefinition:
 
         Args:
             values: At least one value.
-            usual: The median. A peak far above it leads to a log scale; 0 keeps the scale linear.
+            usual: The median value. A log scale is chosen if the peak is far above the median. Pass 0 to disable this.
         """
         is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
         if self.has_custom_threshold:
@@ -214,9 +214,9 @@ class GraphDefinition:
         return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped, is_log=self.is_log)
 
     def usual_text(self, value: float, peak: float | None = None) -> str:
-        """Format a baseline value to two significant digits, matching the timeline's latency spike rows.
+        """Format a baseline value, rounded to two significant digits as in the timeline.
 
-        Gauges are not rounded, nor are values that rounding would push above `peak`.
+        Rounding is skipped for gauges. It is also skipped if it would make the baseline appear higher than `peak`.
         """
         rounded = two_digits(value)
         passes_peak = peak is not None and value <= peak < rounded
@@ -534,7 +534,7 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
 
     Args:
         keys: The keys of all known series. Keys that do not belong to custom metrics are ignored.
-        state: Supplies the metrics without a history, and each `help` text, which becomes the graph's explanation.
+        state: Cluster state, which supplies the help texts and any metrics that have no stored time series.
     """
     reports = filter(None, (observer.report.metrics for observer in state.observers.values()))
     metrics = {name: metric for report in reports for name, metric in report.value.metrics.items()}

@@ -62,11 +62,12 @@ class VisibleData(NamedTuple):
         focus_s: Incident or selected range, whose extreme value is shown instead of the latest value.
         pointed_ns: Time under the cursor, if any.
         node: The only member whose lines are shown, or None for all members.
-        no_data_ns: Time since which no server has reported, or None if data is arriving.
+        no_data_ns: Time at which data stopped arriving from all servers, or None if data is arriving.
         affected: Members affected by a report's incident. Their lines take precedence for the extreme value.
         placeholder: Returns the message for an empty graph, given the graph, `state` and `now_ns`.
         unusual: Faults and latency spikes to exclude from baselines (see `baseline_value`).
-        card_state: State shown on the node cards, if it is loaded and its time is visible.
+        card_state: Cluster state shown on the GUI's node cards, or None if it is not loaded or is from a time outside
+            the visible range.
     """
 
     periods: Sequence[GraphPeriod]
@@ -123,7 +124,8 @@ class Trace(NamedTuple):
         points: The downsampled points to draw.
         last: Time (seconds since the epoch) and value of the last sample up to the end of the range.
         has_ended: Whether `last` is no longer a current value.
-        levels: Input for `baseline_state`, for gauges, totals and counters.
+        levels: Step series from which the baseline is computed: the samples of a gauge or total, or the rates of a
+            counter. None for other series.
     """
 
     line: GraphLine
@@ -184,7 +186,7 @@ class GraphRow:
         placeholder: Message shown if the graph is empty, otherwise "".
         data: Input to the latest `update`.
         off: Visible periods in which the graph's topic was unsubscribed.
-        senders: The result of `senders_of`, if the lines have a sender.
+        senders: For aggregate latency, (start time, node) pairs that identify which node measured it.
         sender: The node that measured all visible lines, or "" if there are several or it is unknown.
     """
 
@@ -404,8 +406,8 @@ class GraphRow:
         """Update the headline value (`reading`) and the per-line values (`current`) for the cursor position.
 
         Args:
-            pointed_ns: The time under the cursor. None uses the latest values, except that `reading` is the result of
-                `extreme` if `data.focus_s` is set.
+            pointed_ns: The time under the cursor, or None to use the latest values. If there is no cursor but a range
+                is selected (`data.focus_s`), the headline shows the worst value in that range.
         """
         lines = self.lines if self.isolated else self.all_lines
 

@@ -33,7 +33,10 @@ from helios_protocol.timestamps import NS, EpochNs
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
 _FRESH_RATE_S: Final = 10.0
-"""Age above which a rate is shown with its age, so that a stalled counter does not appear to be growing."""
+"""Maximum age at which a rate is displayed as current.
+
+Older rates are labelled with their age, so that a stalled counter does not appear to be growing.
+"""
 
 
 class GraphOverview(NamedTuple):
@@ -41,7 +44,8 @@ class GraphOverview(NamedTuple):
 
     Attributes:
         value: The formatted latest value, or "" if the visible range has none, or the topic is off.
-        note: The rate of a counter, a qualifier such as `on node2` or `unchanged 40 s`, or the age of a stale value.
+        note: Secondary text for the value, such as `on node2`, `unchanged 40 s` or a counter's rate. For a stale value,
+            it gives the age.
         sparkline: The highest value in each of `COLUMNS` buckets across the visible range, or NaN if empty.
         is_off: Whether the graph's topic is turned off.
         is_old: Whether the value is no longer current.
@@ -138,7 +142,7 @@ def _lag_on_card(name: str, state: ClusterState) -> Point | None:
 
 
 def _is_of_former_leader(mean: _LineValue, state: ClusterState, at_s: float) -> bool:
-    """Return whether a node has stopped being the leader, but its mean may still include values from that time."""
+    """Return whether a former leader's mean value may still include measurements from its time as leader."""
     spans = [span for span in state.role_spans.get(mean.name, ()) if span.since_ns / NS <= at_s]
     ends_s = [following.since_ns / NS for span, following in pairwise(spans) if span.role is Role.LEADER]
     if not ends_s or spans[-1].role is Role.LEADER:

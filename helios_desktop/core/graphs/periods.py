@@ -45,7 +45,8 @@ def series_keys(periods: Iterable[GraphPeriod]) -> set[SeriesKey]:
 def senders_of(sources: Iterable[SeriesSource]) -> list[tuple[float, str]]:
     """Return (start time, node) pairs identifying which node reported the aggregate latency over time.
 
-    Times are sorted epoch seconds, starting at 0. The node is "" if unknown, as in recordings from earlier versions.
+    The pairs are sorted by time, in epoch seconds. The first has time 0, so that every sample is covered. The node is
+    "" if unknown, as in recordings from earlier versions.
     """
     changes: set[tuple[float, str]] = set()
     for source in sources:
@@ -57,5 +58,8 @@ def senders_of(sources: Iterable[SeriesSource]) -> list[tuple[float, str]]:
 
 
 def sender_at(senders: Sequence[tuple[float, str]], at_s: float) -> str:
-    """Look up the sender at `at_s` (epoch seconds) in the result of `senders_of`."""
+    """Return the node that was reporting the aggregate latency at `at_s` (epoch seconds).
+
+    `senders` contains the (start time, node) pairs from `senders_of`.
+    """
     return senders[max(0, bisect_right(senders, at_s + SAME_TIME_S, key=itemgetter(0)) - 1)][1]

@@ -130,7 +130,10 @@ def recorded_runs(reader: JournalReader, since_ns: EpochNs, until_ns: EpochNs) -
 
 
 def _unstored(position: ReplayPosition) -> Sequence[SampleRow]:
-    """Return the samples after the last checkpoint. Series absent from recent checkpoints start with a gap."""
+    """Return the samples that replay has produced since the last checkpoint.
+
+    A series that is missing from the recent checkpoints gets a leading gap, so that it is not joined to older samples.
+    """
     samples = new_samples(position.projection.series, position.stored)
     return (SampleRow(with_leading_gap(samples, continued=position.stored), is_after_hole=False),)
 
@@ -189,7 +192,11 @@ def series_of(rows: Iterable[SampleRow], budget_bytes: int = MAX_BYTES) -> tuple
 
 
 class RecordedSeries:
-    """A `SeriesSource` that lazily concatenates each series from its `tails`, which are given newest first."""
+    """A `SeriesSource` for recorded samples, which assembles each series on first access.
+
+    Args:
+        tails: The fragments of each series as stored in the checkpoints, newest first.
+    """
 
     def __init__(self, tails: dict[SeriesKey, list[SeriesTail]]) -> None:
         self._tails = tails
@@ -218,8 +225,8 @@ def read_message(reader: JournalReader, key: SeriesKey, at_ns: EpochNs) -> tuple
         at_ns: The time of the sample.
 
     Returns:
-        A (message, calculation) pair, or None if the message is not in the file. The calculation explains an interval
-        mean, and is "" for other series.
+        A (message, calculation) pair, or None if the message is not in the file. If the sample is a mean over the
+        interval between two messages, `calculation` is text that shows how it was computed. Otherwise it is "".
     """
     seq = reader.seq_at(at_ns + SAME_TIME_NS)
     last = reader.observation(seq)

@@ -1,4 +1,7 @@
-"""Compute counter rates over a sliding window on the sender's clock, interpolating linearly between messages."""
+"""Compute per-second rates from cumulative counters, using a sliding window.
+
+The window is measured on the server's clock. Counter values between two messages are interpolated linearly.
+"""
 
 from typing import Final, NamedTuple
 
@@ -16,13 +19,17 @@ It is slightly below 5 s, so that two messages sent about 5 s apart are enough.
 
 
 class Rates(NamedTuple):
-    """Per-second rates of a counter. No rate is computed across a gap or a counter reset.
+    """Per-second rates of a counter, as three step series that fill the time between messages differently.
+
+    No rate is computed across a gap or a counter reset.
 
     Attributes:
-        sent: Rate at each message, valid until the next message is overdue.
-        shown: `sent` plus the idle periods that follow, which take the next message's rate, or 0 if there is none.
-        covered: Each rate applied to the interval before its message, and 0 after the last message if the next is
-            overdue.
+        sent: One rate per message. Each rate applies from the message's arrival until the next message arrives or
+            becomes overdue.
+        shown: The series to draw. Like `sent`, but the wait for an overdue message is filled with that message's rate,
+            or with 0 if it has not arrived.
+        covered: The series for computing the baseline. Each rate applies to the interval leading up to its message.
+            After the last message, the rate is 0 if another message is overdue.
     """
 
     sent: Samples
@@ -35,7 +42,8 @@ def counter_rates(counter: SeriesLike, delays: SeriesLike) -> Rates:
 
     Args:
         counter: Cumulative counter values.
-        delays: The server's "delay" series, which is empty in recordings from earlier versions.
+        delays: The server's "delay" series, used to convert arrival times to send times. It is empty in recordings from
+            earlier versions.
     """
     counter, sent_s = _with_sent_times(counter, delays)
     times_s = counter.times_s

@@ -126,7 +126,8 @@ class JournalAppender:
 
         Args:
             *recorded: The observations.
-            replay_cost: Weight of each observation when counting towards `CHECKPOINT_EVERY`.
+            replay_cost: Amount that each observation counts towards `CHECKPOINT_EVERY`. Use a higher value for
+                observations that are slow to replay, to make checkpoints more frequent.
         """
         lost = self._queue.lost
         put_bytes = self._queue.put_bytes
@@ -150,7 +151,8 @@ class JournalAppender:
     def begin_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
         """Queue the end of the current run and the start of a new run with `checkpoint` as its initial state.
 
-        Call this after a clock change or state replacement, because timestamps must never decrease within a run.
+        Call this after the system clock changes, because timestamps must never decrease within a run. Also call it
+        after replacing the cluster state.
         """
         self._since_checkpoint = 0
         self._bytes_since_checkpoint = 0

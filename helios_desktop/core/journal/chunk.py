@@ -25,7 +25,10 @@ MAX_CHARACTERS: Final = 256 * 1024
 This bounds the cost of a write, because the journal's last chunk is rewritten with every batch.
 """
 MIN_LINE_BYTES: Final = 16
-"""Minimum stored size per line. Prevents a small file from expanding into millions of observations to replay."""
+"""Minimum compressed size of a chunk, in bytes per line. Smaller chunks are padded when written.
+
+This prevents a small malicious file from expanding into millions of observations to replay.
+"""
 _MAX_BYTES_BEFORE_LAST_LINE: Final = 8 * MAX_CHARACTERS
 """Size limit for a decompressed chunk, excluding its last line, which is the only one that may be long.
 
@@ -70,7 +73,7 @@ PUT_CHUNK: Final = "INSERT OR REPLACE INTO chunk VALUES (?, ?, ?, ?, ?, ?, ?, ?)
 
 
 class Periodic(NamedTuple):
-    """Event metadata for a periodic message, which is stored only in its chunk.
+    """Metadata for the event of a periodic message. Such events are stored in the chunk, not in the `event` table.
 
     Attributes:
         offset: The index of the event among its observation's new events.
@@ -88,7 +91,7 @@ class ChunkLine(Struct, array_like=True, frozen=True, gc=False):
 
     Attributes:
         events: Number of new events that the observation produced.
-        periodic: The event that represents the periodic message itself, if any.
+        periodic: Event metadata if the observation is a periodic message, otherwise None.
         observer: Name of the gateway session: the node in `?node=`, otherwise host:port.
         epoch: Connection counter, starting at 1. It is 0 before the first connection.
         source: The method, path and query for a REST response, or `file:line` for a log entry.
@@ -115,7 +118,7 @@ def line_of(observation: Observation, events: int = 0, periodic: Periodic | None
     Args:
         observation: The observation.
         events: Number of new events that the observation produced.
-        periodic: The event that represents the periodic message itself, if any.
+        periodic: Event metadata if the observation is a periodic message, otherwise None.
     """
     return ChunkLine(
         observation.received_ns,
@@ -138,7 +141,7 @@ _counts: Final = msgspec.json.Decoder(PeriodicCounts)
 def _wide_bytes(line: ChunkLine) -> int:
     """Estimate the memory used by a line's non-ASCII strings, in bytes.
 
-    A single wide character makes Python store the whole string at that width.
+    Python sizes every character in a string to fit the widest, so one emoji makes each character take four bytes.
     """
     texts = line.text, line.observer, line.source
     return sum((4 if _FOUR_BYTES.search(text) else 2) * len(text) for text in texts if not text.isascii())

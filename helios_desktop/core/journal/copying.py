@@ -125,9 +125,10 @@ def _time_slice(
 def split_at_holes(reader: JournalReader, time_slice: TimeSlice) -> list[TimeSlice]:
     """Split a slice wherever retention has deleted observations.
 
+    The slice is only split where the data resumes at a checkpoint, so that each later part has a state to replay from.
+
     Returns:
-        The parts, oldest first. Each part except the first starts at a checkpoint, so a hole that does not end at a
-        checkpoint does not cause a split.
+        The parts, oldest first.
     """
     run = time_slice.run
     first = time_slice.first_seq
@@ -214,13 +215,13 @@ def insert_part(
         connection: The journal with the gap.
         part: The part to insert. Its renumbering offsets are computed here.
         gap_since_ns: The `RecordingGap.since_ns` that identifies the gap.
-        join: Callback for merging the part into the run after the gap, or None to create a separate run. It splits the
-            encoded samples of that run's first checkpoint, and returns the part's initial checkpoints (with their share
-            of the samples) and the remaining samples.
+        join: Callback for merging the part into the run after the gap, or None to create a separate run. It receives
+            the encoded graph samples from that run's first checkpoint, and moves some of them into initial checkpoints
+            for the part. It returns those checkpoints and the remaining samples.
 
     Returns:
-        Whether the part was inserted. Nothing is changed if retention has deleted the gap, or if no free numbers are
-        left because the clock was once far ahead.
+        True if the part was inserted. False if retention has deleted the gap, or if the gap has too few unused sequence
+        or event numbers. The numbers are derived from the clock, so this can happen if the clock was once far ahead.
     """
     time_slice = part.time_slice
     start_ns = time_slice.first_ns if time_slice.starts_mid_run else time_slice.run.started_ns

@@ -336,7 +336,8 @@ def _check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> 
 def _check_sqlite() -> None:
     """Raise `UnsupportedSqliteError` if SQLite lacks a required feature.
 
-    Call this before touching a file, because later errors could be mistaken for corruption.
+    Call this before touching a file, because the SQL errors caused by a missing feature could be mistaken for
+    corruption.
     """
     if not schema.is_supported():
         raise UnsupportedSqliteError

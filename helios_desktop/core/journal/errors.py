@@ -50,7 +50,11 @@ PRIMARY_CODE: Final = 0xFF
 _DAMAGE: Final = frozenset(
     {sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB, sqlite3.SQLITE_INTERRUPT, sqlite3.SQLITE_TOOBIG}
 )
-"""SQLite result codes that indicate corruption. The last two occur if a file declares an impossible size."""
+"""SQLite result codes that indicate corruption.
+
+`SQLITE_INTERRUPT` and `SQLITE_TOOBIG` are included because a file that declares an impossible size triggers the step or
+size limit of `GuardedConnection`.
+"""
 
 
 _REASONS: Final = {

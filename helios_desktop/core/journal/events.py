@@ -32,11 +32,12 @@ class _Details(Struct, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         observation: The observation without its text, which is in the `raw` column.
-        fact: The event body, or None if the event can be decoded from that text.
-        timestamp: As in `Event`.
-        evidence: As in `Event`. None stands for `observation`.
-        after_ns: As in `Event`.
-        is_pushed: As in `Event`.
+        fact: The event body, or None if the event can be decoded from the `raw` column.
+        timestamp: The server's timestamp string, or "".
+        evidence: The observations that support the event. A None item refers to `observation`, to avoid storing it
+            twice.
+        after_ns: Exclusive lower bound on when an inferred event occurred, or None if unknown.
+        is_pushed: Whether a server reported the event.
     """
 
     observation: ChunkLine
@@ -61,7 +62,7 @@ class StoredEvent(Struct, array_like=True, frozen=True, gc=False):
         type: The event's type.
         node: The node that the event is about.
         observer: The name of the connection that reported the event.
-        is_derived: `Event.is_derived`, as 0 or 1.
+        is_derived: 1 if the event was inferred, or 0 if a server reported it.
         summary: A one-line summary, or "" for a periodic message.
         raw: The observation's text, possibly truncated.
         details: The remaining fields as JSON, or the chunk line for a periodic message.

@@ -1,7 +1,8 @@
 """Find expired journal data, allowing for a system clock that is wrong now or was wrong in the past.
 
-Span durations come from a monotonic clock, so they are accurate even if the timestamps are not. A date is trusted only
-once an hour of recorded data agrees with it. That hour may consist of many short runs, but excludes system sleep.
+A clock that jumps ahead must not cause recent data to be deleted. The new date is therefore only trusted after an hour
+of data has been recorded with it. That hour may consist of many short runs, but excludes system sleep. Durations come
+from a monotonic clock, so they are accurate even if the timestamps are not.
 """
 
 from bisect import bisect_right
@@ -12,9 +13,9 @@ from helios_protocol.timestamps import NS, EpochNs
 
 CONFIRMATION_NS: Final = 3_600 * NS
 _WAKE_DETECTION_NS: Final = 5 * NS
-"""Allowance for late detection of a system sleep.
+"""Maximum expected delay between the host waking from sleep and the monitor detecting it.
 
-A sleep is recorded on the next tick, which may not be the first observation after waking.
+Sleep is only detected on the next clock tick, so other observations may be recorded first.
 """
 
 
@@ -72,8 +73,9 @@ def estimate_now(spans: Sequence[RunPart], now_ns: EpochNs) -> list[EpochNs]:
 def count_expired(spans: Sequence[RunPart], now_ns: EpochNs, age_s: float) -> int:
     """Return the number of leading spans that have expired.
 
-    A span never expires before an earlier one. A span dated in the future expires when a later span does. If such spans
-    add up to an hour, their date may be correct, so they are kept until `age_s` has been recorded after them.
+    Spans expire in recording order. A span dated in the future is assumed to have a wrong date, and expires as soon as
+    a span recorded after it does. However, if an hour or more of data is dated in the future, the current clock may be
+    wrong instead. That data is kept until another `age_s` seconds have been recorded.
 
     Args:
         spans: The spans in recording order.

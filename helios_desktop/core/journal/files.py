@@ -1,7 +1,7 @@
 """Open and create recording files, translating failures into user-facing errors.
 
 A recording is a finished, self-contained SQLite file with a manifest. New recordings are written under a temporary
-name. Their contents are selected by `core/recordings/saving.py`, because that may require a replay.
+name. Selecting the data to save may require replaying observations, so that logic is in `core/recordings/saving.py`.
 """
 
 import os

@@ -61,8 +61,8 @@ class Manifest(Struct, frozen=True):
         events: The number of events, including periodic messages.
         gaps: The missing periods, oldest first.
         notes: The number of notes.
-        program: The application version that wrote the file or, for a journal, its last run.
-        created_ns: The time at which the file was saved or, for a journal, its first run started.
+        program: The application version that wrote the file. For a journal, the version that recorded the last run.
+        created_ns: The time at which the file was saved. For a journal, the start of the first run.
     """
 
     format: int

@@ -15,9 +15,10 @@ from helios_desktop.core.sources.registry import SOURCES
 from helios_protocol.json_codec import DECODE_ERRORS
 
 _RELEASED: Final = frozenset({"etcd", LOG_SOURCE})
-"""Source names written by released versions.
+"""Names of the source plugins that released versions write to recordings.
 
-Any other name comes from a newer version, and its events are shown as recorded.
+Only these can be reported as missing. Any other source is assumed to come from a newer version, and its stored events
+are shown unchanged.
 """
 _MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 _FIRST_OBSERVATIONS: Final = 100

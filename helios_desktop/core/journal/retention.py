@@ -34,7 +34,10 @@ GIB: Final = 1024**3
 DAY_S: Final = 86_400.0
 PAGES_PER_STEP: Final = 1_000
 _SHARE_PER_STEP: Final = 0.005
-"""Fraction of segments to delete per step. Each step scans all segments, so deleting one at a time takes minutes."""
+"""Fraction of a journal's segments to delete in each retention step.
+
+Every step scans all segments, so trimming a large journal one segment at a time would take minutes.
+"""
 SPARE_PAGES: Final = 1_000
 """Number of free pages to keep for reuse by new rows, so that the file does not keep shrinking and growing."""
 DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
@@ -261,7 +264,8 @@ def delete_before(path: Path, limit_ns: float) -> None:
 def _deletable_in_other_journals(path: Path) -> list[int]:
     """Return the number of bytes that each other journal in this folder can free.
 
-    Uses the current file sizes, because a journal may grow quickly.
+    Only journals that this process is recording are included. File sizes are not cached, because a journal may grow
+    quickly.
     """
     sizes = []
     for other, undeletable in _undeletable_bytes.copy().items():
@@ -302,8 +306,8 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
 def last_received_ns(connection: sqlite3.Connection, segment: Segment) -> EpochNs:
     """Return the time at which a segment's data ends.
 
-    This is `segment.end_ns`, unless the segment ends a run. Then it is the time of the last observation, or
-    `segment.begin_ns` if there is none.
+    This is normally `segment.end_ns`. For a run's last segment, however, `end_ns` is the start of the next run, which
+    may be much later. The last observation's time is returned instead, or `segment.begin_ns` if the segment is empty.
     """
     if not segment.ends_run:
         return segment.end_ns

@@ -34,7 +34,10 @@ OWNER: Final = "owner"
 PLACES: Final = "places"
 """`meta` keys used to match a cluster to its journal (see `journal_lookup.py`). Not present in recordings."""
 CLOCK_DIFFERS: Final = "clock_differs"
-"""`meta` key whose value is non-empty if the last observed clock offset to the servers exceeded a day."""
+"""`meta` key that flags a large clock offset.
+
+Its value is non-empty if the local and server clocks differed by more than a day when last compared.
+"""
 
 HAS_OTHER_CHARACTERS: Final = (
     "summary || type || node || observer || raw GLOB '*[^\t\n -\u012f\u2010-\u205f\u2190-\u21ff]*'"
@@ -161,7 +164,10 @@ class _Entry(NamedTuple):
 
 @cache
 def is_supported() -> bool:
-    """Return whether the SQLite library has all required features. Some builds older than 3.38 also qualify."""
+    """Return whether the SQLite library has all required features.
+
+    Some builds older than 3.38 have them too, so the version alone is not decisive.
+    """
     try:
         with closing(sqlite3.connect(":memory:")) as connection:
             create(connection)
@@ -181,7 +187,8 @@ def create(connection: sqlite3.Connection) -> None:
 def check(connection: sqlite3.Connection) -> None:
     """Validate a file's application ID, version and schema without reading any table rows.
 
-    The schema must match exactly, because a foreign view, virtual table, generated column or trigger could run forever.
+    The schema must match exactly, because a malicious view, virtual table, generated column or trigger could make a
+    query run forever.
 
     Raises:
         SchemaError: The file belongs to another program or version, or its schema was altered.

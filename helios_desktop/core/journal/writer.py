@@ -67,7 +67,7 @@ class RecordingGap:
 
 @dataclass(frozen=True)
 class NewRun:
-    """Write operation that ends the current run and starts a new one from the checkpoint that follows.
+    """Write operation that ends the current run and starts a new run, whose initial checkpoint must be written next.
 
     Attributes:
         ended_ns: The end of the old run, according to the old clock if the clock was changed.
@@ -111,7 +111,10 @@ class Writer:
         self.last_seq = 0
         """The sequence number of the last observation."""
         self.last_event = 0
-        """The highest event number ever used, including deleted events, or 0. New events need higher numbers."""
+        """The highest event number ever used, including by deleted events, or 0 if there have been no events.
+
+        New events must have higher numbers.
+        """
         self._chunk: ChunkBuilder | None = None
         """The chunk that is currently being appended to, if any."""
         self._load()

@@ -48,10 +48,10 @@ RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
 RETENTION_INTERVAL_S: Final = 10.0
 _RETENTION_CPU_S: Final = 0.01
-"""CPU time budget for retention per interval.
+"""CPU time that a retention check may use before checks are made less frequent.
 
-Retention scans every checkpoint, so a long journal is checked less often, but at least once every `_MAX_INTERVALS`
-intervals.
+A check scans every checkpoint, so it is slow for a long journal. One scheduled check is skipped for each multiple of
+this budget used, but at least one in every `_MAX_INTERVALS` still runs.
 """
 _MAX_INTERVALS: Final = 6
 _MAX_ATTEMPTS: Final = 2
@@ -82,7 +82,7 @@ def _observations_in(items: Sequence[Item]) -> list[Observation]:
 class WriteQueue:
     """Memory-bounded queue that passes items from the event loop to the writer thread.
 
-    The loop calls `put…` and `close_gap`. The thread calls `wait`, `pop` and `mark_written`.
+    The event loop calls the `put*` methods and `close_gap`. The writer thread calls `wait`, `pop` and `mark_written`.
 
     Args:
         max_bytes: The memory limit for unwritten items. Further observations are counted and dropped, and a
@@ -95,7 +95,7 @@ class WriteQueue:
 
     def __init__(self, max_bytes: int = MAX_BYTES) -> None:
         self.reason = ""
-        """The likely cause if the queue overflows. Used as the reason for the next `RecordingGap`."""
+        """Reason to store in the `RecordingGap` if the queue overflows, such as the current write error."""
         self.lost = 0
         """The number of dropped observations."""
         self.waiting_since = 0.0

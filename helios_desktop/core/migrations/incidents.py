@@ -11,7 +11,10 @@ from helios_desktop.core.model.formatting import length_text
 from helios_protocol.timestamps import NS
 
 _MAX_COPIED_BYTES: Final = 1_000_000
-"""Limit on the total size of the fields copied to each member's fault, so a malicious file cannot exhaust memory."""
+"""Maximum number of bytes to duplicate when a legacy incident is split into one fault per member.
+
+Each fault gets a copy of the incident's fields, so a malicious file with many members could exhaust memory.
+"""
 _FAULT_FIELDS: Final = (
     "cause",
     "since_ns",

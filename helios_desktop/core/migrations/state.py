@@ -13,7 +13,10 @@ from helios_desktop.core.sources.readers import READERS
 from helios_protocol.topics import Topic
 
 _Baseline = Annotated[list[float], msgspec.Meta(max_length=1_000)]
-"""Baseline latencies. The limit keeps a malicious checkpoint from growing during its migration."""
+"""Type for validating a stored list of baseline latencies.
+
+The migration adds one interval per latency, so the length is capped to limit the growth of a malicious checkpoint.
+"""
 _OBSERVER_GROUPS: Final = {
     "connection": (
         "phase",
@@ -63,7 +66,7 @@ def upgrade_state(stored: bytes, fold_version: int | None) -> bytes:
 def _add_fields(**defaults: object) -> Callable[[JsonObject], None]:
     """Return a migration function that adds missing top-level fields to the state, with the given values.
 
-    Unlike nested fields, top-level fields get no default when the state is decoded.
+    This is needed because the state decoder only fills in defaults for nested fields.
     """
 
     def upgrade(state: JsonObject) -> None:
@@ -82,7 +85,10 @@ def _group_observer_fields(state: JsonObject) -> None:
 
 
 def _add_capabilities(state: JsonObject) -> None:
-    """Take missing capabilities from each observer's source, since the defaults only describe Helios."""
+    """Fill in each observer's missing capabilities with the values declared by its source, such as etcd.
+
+    The field defaults describe Helios, so they would be wrong for other sources.
+    """
     for observer in state["observers"].values():
         reader = READERS.get(observer.get("source") or HELIOS_SOURCE)
         if reader is not None and "phase" in observer:  # only the flat layout lacks them
@@ -116,7 +122,8 @@ def _convert_all_certainties(state: JsonObject) -> None:
 def _add_was_busy_before(state: JsonObject) -> None:
     """Add the `was_busy_before` flag to an ongoing outage.
 
-    Older versions had no such flag. It was implied if the outage started at the exact time of a write.
+    Older versions did not store whether the cluster was handling writes before an outage. The flag is set if the
+    outage's latest possible start time equals the time of a recorded write.
     """
     if not state["outages"]:
         return
@@ -128,7 +135,7 @@ def _add_was_busy_before(state: JsonObject) -> None:
 
 
 def _add_latency_intervals(state: JsonObject) -> None:
-    """Assume one status period between baseline latencies that were stored without their intervals."""
+    """Add missing `intervals_ns` to latency baselines, assuming that samples were `STATUS_PERIOD_NS` apart."""
     for observer in state["observers"].values():
         for level in observer.get("latency_levels", {}).values():
             if not level.get("intervals_ns"):
@@ -137,7 +144,10 @@ def _add_latency_intervals(state: JsonObject) -> None:
 
 
 def _add_new_topics(state: JsonObject) -> None:
-    """Add empty statistics for topics that were declared later, so that a new topic needs no step of its own."""
+    """Add empty statistics for any topic that the stored state lacks.
+
+    This means that introducing a topic does not require a new migration step.
+    """
     for observer in state["observers"].values():
         traffic = observer["traffic"]
         for topic in Topic:

@@ -114,7 +114,10 @@ def subject_of(event: Event) -> str:
 
 
 def matches_unindexed_word(event_type: str, token: str) -> bool:
-    """Return whether `token` is a prefix of a word that `describe_change` may add to this event type's summary."""
+    """Return whether a search token may match this event type's display text without being in the full-text index.
+
+    For example, "bec" matches `state_change` events, because the timeline adds the word "became".
+    """
     words = _UNINDEXED_WORDS.get(event_type, "") if event_type in EVENT_TYPES else "sent the unknown type"
     return any(word.startswith(token) for word in words.split())
 

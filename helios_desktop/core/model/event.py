@@ -91,8 +91,8 @@ class ConnectionEvent(Struct, frozen=True, gc=False):
 class Gap(Struct, frozen=True, gc=False):
     """A period in which data is or may be missing.
 
-    Used as the body of `gap` events, and stored in the cluster state while ongoing. In a `subscription` event, it is
-    the period during which a topic is turned off.
+    Used as the body of `gap` events, and of `subscription` events, where it covers the time that a topic was turned
+    off. Ongoing gaps are also stored in the cluster state.
 
     Attributes:
         observer: The server whose data is missing, or "" for all servers.
@@ -207,8 +207,9 @@ class NodeReach(Struct, frozen=True, gc=False):
     Attributes:
         node_id: The node that was lost or has recovered.
         reason: A phrase describing the evidence, such as `no status for 12 s`, or "".
-        since_ns: The time the loss was detected or, for `status_*`, the arrival time of the last status before the
-            timeout. None if unknown. A loss event and its recovery event have the same value.
+        since_ns: The time at which the node was found to be unreachable, or None if unknown. `status_*` events use the
+            arrival time of the last status before the timeout instead. A recovery event repeats the value from the
+            corresponding failure event.
         is_stopped: Whether the node's process is known to have exited. Only set for `node_unreachable`.
     """
 
@@ -325,12 +326,12 @@ class LatencyRise(Struct, frozen=True, gc=False):
     Attributes:
         node_id: The reporting node, which is not necessarily the slow one.
         rpc: The RPC type as named by the server, or "" for all types combined.
-        peak_ms: The highest average so far. If the server's averages are cumulative, the highest mean between two
-            consecutive messages.
+        peak_ms: The highest average latency so far in the spike. Cumulative averages are first converted to averages
+            over the interval between consecutive messages.
         usual_ms: The median before the spike.
         since_ns: The arrival time of the first high value.
-        until_ns: The arrival time of the first normal value or, failing that, the last high value. None while the spike
-            is ongoing.
+        until_ns: The time at which latency returned to normal, or None while the spike is ongoing. If reports stopped
+            during the spike, this is the time of the last high value.
         is_end_seen: False if reports stopped while the latency was high.
         peer: The target follower, or "" for all. Per-peer values are medians instead of averages.
     """
@@ -418,7 +419,7 @@ class Event(Struct, frozen=True, gc=False):
         body: The payload, whose class depends on `type`.
         observation: The server's report of the event, or else the triggering observation. Includes the raw text.
         evidence: For an inferred event, the last observation with the old state and the first with the new state,
-            oldest first. For a pushed event, the observations that completed it.
+            oldest first. For a server-reported event, any observations that supplied missing details.
         after_ns: The exclusive lower bound on when an inferred event occurred (`at_ns` is the upper bound), or None if
             unbounded.
         completes: An earlier event for the same change, which this event supersedes.
@@ -502,7 +503,7 @@ _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e
 def summary(event: Event) -> str:
     """Return a sanitized one-line summary of the event, truncated to `MAX_CHARACTERS`.
 
-    `(by this time)` is appended if `event.follows_gap`.
+    If the change occurred during a monitoring gap, its exact time is unknown, so `(by this time)` is appended.
     """
     text = body_summary(event)
     return sanitize_line(f"{text} {BY_THEN}" if event.follows_gap else text)
@@ -530,7 +531,8 @@ class RecordedObservation(Struct, frozen=True, gc=False):
     Attributes:
         observation: The observation that was applied.
         events: The resulting events, if any.
-        numbers: Each event's number in the event log, or `NOT_KEPT` (-1) if it supersedes an evicted event.
+        numbers: Each event's number in the event log. The number is `NOT_KEPT` (-1) if the event updates an earlier
+            event that is no longer in memory.
     """
 
     observation: Observation

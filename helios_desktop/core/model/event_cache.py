@@ -56,8 +56,8 @@ def event_bytes(event: Event) -> int:
 class EventCache:
     """Cache of events keyed by event number, limited to `max_bytes` as estimated by `event_bytes`.
 
-    When full, it evicts the oldest event of the type that uses the most memory, counting large events as a separate
-    type. This prevents a flood of one type from evicting rare events.
+    Events are grouped by type, with separate groups for large and small events. When the cache is full, it evicts the
+    oldest event from the group that uses the most memory. This prevents a flood of one type from evicting rare events.
 
     Attributes:
         dropped_until: One past the highest evicted event number, or 0 if nothing has been evicted.

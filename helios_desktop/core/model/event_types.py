@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 
 OTHER_CLUSTER: Final = frozenset({"cluster_reset", "unknown_members", "simulation_began"})
-"""Event types indicating that the addresses may now point to a different cluster."""
+"""Event types indicating that the monitored addresses may now belong to a different cluster than before."""
 
 
 class Severity(IntEnum):
@@ -282,7 +282,7 @@ BEGIN_TYPES: Final = frozenset({"incident", "outage", "incident_noted"})
 INCIDENT_TYPES: Final = BEGIN_TYPES | {"incident_changed", "incident_resolved"}
 """Event types that report an incident's start, updates and resolution."""
 PERIODIC_OMITTED_NOTICE: Final = "Periodic messages, like status and latency, are left out."
-"""Notice shown by `tail` and exports when they omit `PERIODIC_TYPES`."""
+"""Notice shown by the `tail` command and in exports when periodic messages (`PERIODIC_TYPES`) are omitted."""
 
 
 def severity_of(event_type: str) -> Severity:

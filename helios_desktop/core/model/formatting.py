@@ -1,7 +1,7 @@
 """Human-readable formatting of durations, latencies, sizes, counts and times.
 
-No-break spaces group digits and join numbers to their units. Pass machine-readable output (JSON, CSV, pipes, searches)
-through `plain_numbers`. None and non-finite values are formatted as `UNKNOWN`.
+The results contain no-break spaces between digit groups and before units. For JSON, CSV, pipes and searches, convert
+them to ASCII with `plain_numbers`. None and non-finite values are formatted as `UNKNOWN`.
 
 See `timestamps.py` for RFC 3339 timestamps and Go durations.
 """
@@ -73,8 +73,8 @@ def count_text(count: int | None, noun: str = "") -> str:
 def amount_text(amount: float | None, unit: str = "") -> str:
     """Format a number like `0.25`, `12.5` or `1 204`, followed by `unit`.
 
-    Uses up to three significant digits, or two below 1. Values of 1000 and above keep all integer digits. None, NaN and
-    infinity are formatted as `—`.
+    Values are rounded to three significant digits, or to two if they are below 1. Values of 1000 and above keep all
+    integer digits. None, NaN and infinity are formatted as `—`.
     """
     if amount is None or not math.isfinite(amount):
         return UNKNOWN
@@ -91,8 +91,8 @@ def amount_text(amount: float | None, unit: str = "") -> str:
 def precise_number_text(number: float | None) -> str:
     """Format a server-supplied number, like `99.96` or `1 204.5`.
 
-    Uses six significant digits, or more if rounding would make a fraction look like an integer. None, NaN and infinity
-    are formatted as `—`.
+    The number is rounded to six significant digits. More digits are kept if the result would look like an integer, so
+    99.99999 is not shown as `100`. None, NaN and infinity are formatted as `—`.
     """
     if number is None or not 1e-4 <= abs(number) < 1e6:
         return amount_text(number)
@@ -114,7 +114,10 @@ def latency_text(value_ms: float | None) -> str:
 
 
 def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
-    """Format a size in decimal units, as database tools do: `118 MB`, or `1.7 of 2.15 GB` with `of_bytes`."""
+    """Format a size in decimal units, as database tools do: `118 MB`.
+
+    If a total is given in `of_bytes`, show both sizes: `1.7 of 2.15 GB`.
+    """
     if of_bytes is None:
         return _scaled_text(size_bytes, _SIZE_UNITS)
     power = _power(max(size_bytes, of_bytes), _SIZE_UNITS)
@@ -157,7 +160,10 @@ def two_digits(value: float) -> float:
 
 
 def _power(amount: float, units: tuple[str, ...]) -> int:
-    """Return the index of the first unit in which the amount rounds to less than 1000, or else the last index."""
+    """Return the index of the unit to display `amount` in, where each unit is 1000 times the previous one.
+
+    This is the smallest unit in which the rounded amount is below 1000, or the largest unit if none fits.
+    """
     return next((power for power in range(len(units)) if abs(amount) / 1000**power < 999.5), len(units) - 1)
 
 
@@ -216,9 +222,10 @@ def duration_text(duration_ns: float) -> str:
 
 
 def duration_range_text(shortest_ns: int, longest_ns: int | None) -> str:
-    """Format the bounds of an uncertain duration, rounded outwards. Return "" if neither bound is known.
+    """Format a minimum and a maximum duration as a range, such as `0.9 to 1.3 s`.
 
-    Examples are `0.9 to 1.3 s`, `59 to 68 s`, `up to 1.3 s`, and `at least 14 s` without `longest_ns`.
+    The minimum is rounded down and the maximum is rounded up. A minimum below 0.1 s is omitted (`up to 1.3 s`), as is a
+    maximum of None (`at least 14 s`). If both are omitted, the result is "".
     """
     is_in_seconds = (longest_ns or shortest_ns) < 120 * NS
 
@@ -251,11 +258,17 @@ class TimeStyle(StrEnum):
 
 
 Zone = TimeStyle | tzinfo | None
-"""A time zone. None means local time, as does `TimeStyle.RELATIVE` wherever an absolute time is required."""
+"""The time zone in which to display a time, where None means local time.
+
+Functions that only format absolute times also treat `TimeStyle.RELATIVE` as local time.
+"""
 
 
 def clock_style(style: TimeStyle) -> TimeStyle:
-    """Map `RELATIVE` to `LOCAL` and leave other styles unchanged, for text in which relative times would go stale."""
+    """Return `LOCAL` if `style` is `RELATIVE`, and `style` otherwise.
+
+    Use this for text that is not refreshed, where a time such as "5 s ago" would go stale.
+    """
     return TimeStyle.LOCAL if style is TimeStyle.RELATIVE else style
 
 
@@ -389,7 +402,8 @@ def point_text(at_ns: EpochNs, zone: Zone, *, with_day: bool = False, step_s: fl
         at_ns: The time.
         zone: The time zone. None and `RELATIVE` mean local time.
         with_day: Prepend the day.
-        step_s: The resolution. Seconds are omitted at 60 or more, and milliseconds are added below 1.
+        step_s: The resolution in seconds. If it is a minute or more, seconds are omitted. If it is less than a second,
+            milliseconds are shown.
     """
     clock = minute_text(at_ns, zone) if step_s >= 60 else time_text(at_ns, zone, digits=0 if step_s >= 1 else 3)
     return (f"{day_text(at_ns, zone)} " if with_day else "") + clock

@@ -46,7 +46,7 @@ class Reachability(StrEnum):
     """A member's reachability from its peers, regardless of whether the monitor can reach it.
 
     UNREACHABLE means that it does not respond to its peers (or to the monitor, if no server reports peer data).
-    PARTITIONED means that its process is known to be running but is cut off from its peers.
+    PARTITIONED means that its process is known to be running but has no network contact with its peers.
     """
 
     REACHABLE = "reachable"
@@ -66,7 +66,8 @@ class Reason(Struct, frozen=True, gc=False):
         level: The implied health level. Informational notes use HEALTHY.
         about: The affected member, or "" for the cluster.
         evidence: The supporting observation, or None if the reason is inferred from missing messages.
-        predicate: For a member's state, `text` without its subject, such as `does not respond to node1`.
+        predicate: The part of `text` after the member's name, such as `does not respond to node1`. Only set if the
+            reason describes a member's state.
     """
 
     text: str
@@ -97,7 +98,7 @@ class Silence(Struct, frozen=True, gc=False):
     """Details about a member's server that is not responding to the monitor.
 
     Attributes:
-        gone_ns: The latest time at which the member went down, assuming it is down.
+        gone_ns: An upper bound on the time of the failure. If the member is down, it went down no later than this.
         is_refused: Whether the server refuses connections.
         error: The error returned instead of the member's status, or "" if there is no response.
     """
@@ -112,15 +113,17 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     Attributes:
         id: The member's name.
-        role: The Raft role. Only the cluster's actual leader is LEADER. A lost learner keeps its role.
+        role: The Raft role. A member is only LEADER if it actually leads the cluster, whatever it reports itself. A
+            learner remains a learner while it is unreachable or partitioned.
         reachability: The member's reachability from its peers.
-        reason: The evidence for that state, if any.
+        reason: The evidence for `reachability`, if any.
         since_ns: The time the member was lost (became unreachable or partitioned), in nanoseconds since the epoch. None
             if it is not lost or the time is unknown.
         label: A short problem description such as `Probably stopped` or `Slow disk`, or "".
         is_begin_seen: False if the member was never seen participating, so it may have been lost long before
             `since_ns`.
-        is_stopped: Whether the process is known to have exited and no better cause was found.
+        is_stopped: Whether the process is known to have exited. False if a more specific cause of the failure was
+            found.
         silence: Set if the member is only considered unreachable because it does not respond to the monitor. The node
             itself may be working.
         other_role: The raw state reported by the server if it is not a known `Role`, otherwise "".
@@ -137,9 +140,9 @@ class MemberHealth(Struct, frozen=True, gc=False):
     silence: Silence | None = None
     other_role: str = ""
     absent_ns: EpochNs = 0
-    """Time of the latest report from any other member.
+    """Time at which this member's absence was last confirmed, or 0 if its state is not inferred from absence.
 
-    Only set if this member's state is inferred from its absence. Otherwise it is 0.
+    Any report from another member counts as confirmation, even if it does not mention this member.
     """
 
     @property
@@ -171,8 +174,8 @@ class MemberHealth(Struct, frozen=True, gc=False):
 class Finding(Struct, frozen=True, gc=False, kw_only=True):
     """A problem detected by a diagnostic rule.
 
-    The rule's function sets the fields up to `clues`, and `Rule` fills in the rest. Times are in nanoseconds since the
-    epoch.
+    `Rule` fills in `cause`, `headline` and `label`. The rule's function sets the other fields. Times are in nanoseconds
+    since the epoch.
 
     Attributes:
         nodes: The affected members, or empty for the whole cluster.
@@ -180,8 +183,8 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
         level: The implied health level. HEALTHY for informational notes and problems that have already ended.
         evidence: The supporting observation, if any.
         since_ns: The start of the problem, or the time of the last report before it. None means now.
-        until_ns: The end of the problem, if it was detected retrospectively.
-        is_probable: Whether another cause could produce the same symptoms.
+        until_ns: The end of the problem, if it was already over when it was detected.
+        is_probable: Whether the diagnosis is uncertain, because another cause could produce the same symptoms.
         detail: A short description of the measurement.
         value: The numeric value in `detail`.
         severity: The alert severity, or None to derive it from `level`.
@@ -229,7 +232,8 @@ class ClusterHealth(Struct, frozen=True, gc=False):
         members: The health of each member, by name.
         findings: The rule findings, most important first.
         reasons: The findings and per-member explanations, most severe first.
-        blind_spot: A message about data that the monitor lacks even though members respond, and how to fix it, or "".
+        blind_spot: A message that says which data the responding members do not provide, and how to obtain it. Empty if
+            nothing is missing.
         is_partial: Whether only part of the cluster is visible and that part is healthy. The level is then UNKNOWN, and
             the headline describes what is known.
     """
@@ -252,7 +256,10 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     blind_spot: str = ""
     is_partial: bool = False
     was_healthy_ns: RangeNs | None = None
-    """Start and end of the immediately preceding healthy period, if any. Only set while the level is UNKNOWN."""
+    """Start and end of the healthy period that ended when `level` became UNKNOWN.
+
+    None at any other level, or if the cluster was not healthy just before.
+    """
 
     @property
     def text(self) -> str:

@@ -16,15 +16,21 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS, DurationNs, EpochNs, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
-"""Minimum significant duration. Anything shorter is within the timing uncertainty of the reports."""
+"""Minimum duration at which an outage, a slowdown or a data gap is considered significant.
+
+Anything shorter is within the timing uncertainty of the status reports.
+"""
 STABLE_NS: Final = 30 * NS
-"""Problem-free time after which an incident closes. A gateway may take this long to report a restart."""
+"""Time that must pass without a problem before an incident is closed.
+
+The delay is needed because a gateway may take this long to report a restart.
+"""
 _SERIOUS_NS: Final = 8 * NS  # in our tests, elections on the Go server took up to 7.5 s
 MAX_SPANS: Final = 200
-"""Maximum number of spans per incident.
+"""Maximum number of `FindingSpan` objects per incident.
 
-The number is limited because each of an incident's events contains all of its spans. Beyond the limit, the problem
-continues in a new incident.
+Every event about an incident stores all of its spans, so this limits the size of those events. A problem that exceeds
+the limit continues in a new incident.
 """
 WITHDRAWAL: Final = "An alarm that writes were probably stopped is withdrawn: nothing supports it."
 LOST_CLUE: Final = "lost"
@@ -35,7 +41,7 @@ FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
 _DATA_CAUSES: Final = frozenset({"data_lost", "split_brain", "data_differs", "minority_commits"})
 _WRITE_CAUSES: Final = frozenset({"no_leader", "no_space", "writes_stopped"})
-"""Causes whose incident title already describes the impact on writes while the fault is ongoing."""
+"""Causes for which the title of an ongoing incident already says that the cluster cannot write."""
 _CAUSE_LABELS: Final = {
     "stopped": "down",
     "silent": "not responding",
@@ -68,12 +74,12 @@ class Outage(Struct, frozen=True, gc=False):
         is_refused: Whether writes were refused due to an alarm. They are still committed to the log, but not applied.
         is_unapplied: Whether the leader had a large backlog of committed but unapplied entries.
         may_be_over: True if the end has not been observed, but current reports no longer show that writes are stopped.
-        earlier_ns: How long before `began_ns` the outage may have started, overlapping the uncertain end of the
-            previous outage.
+        earlier_ns: The time trimmed from the start of `began_ns` to avoid overlapping the previous outage. It still
+            counts towards `longest_ns`.
         observed: For an unconfirmed outage, the voters that reported throughout and wrote nothing.
         unobserved: For an unconfirmed outage, the remaining voters.
-        was_busy_before: Whether clients were writing until the outage, in which case the last write marks its start and
-            the next write marks its end.
+        was_busy_before: Whether clients were writing right up to the outage. If so, the outage is measured from the
+            last write before it to the first write after it.
     """
 
     began_ns: TimeBounds
@@ -98,25 +104,30 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def is_probable(self) -> bool:
-        """Whether the outage is only presumed because too many members were unresponsive."""
+        """Whether the outage is unconfirmed, and inferred from the fact that fewer than a quorum responded."""
         return self.certainty in (Certainty.PROBABLE, Certainty.SUSPECTED)
 
     @property
     def is_lasting(self) -> bool:
-        """Whether current reports show the outage as ongoing. Messages use the present tense only in this case."""
+        """Whether the outage is ongoing: it has not ended, and current reports still show that writes are stopped."""
         return self.ended_ns is None and not self.may_be_over
 
     @property
     def has_minimum(self) -> bool:
         """Whether the outage is known to have lasted at least 0.1 s.
 
-        A shorter minimum duration may just be the interval between near-simultaneous status reports.
+        A `shortest_ns` below that is not meaningful, because it may just be the gap between two status reports that
+        were sent at almost the same time.
         """
         return self.shortest_ns >= NS // 10
 
     @property
     def is_harmful(self) -> bool:
-        """Whether this counts as an outage (even an unconfirmed one) rather than just a possible pause."""
+        """Whether to report this period as an outage rather than as a possible pause.
+
+        It must be ongoing, or have lasted at least 0.1 s. If unobserved members may have kept writing
+        (`Certainty.LOCAL`), it must have lasted at least 8 s.
+        """
         if self.certainty is Certainty.LOCAL:
             return self.shortest_ns >= _SERIOUS_NS
         return self.has_minimum or self.is_lasting
@@ -125,7 +136,8 @@ class Outage(Struct, frozen=True, gc=False):
     def is_end_seen(self) -> bool:
         """Whether the end of the outage was observed.
 
-        An outage that is cut off by the end of a recording or log ends at the time it was last observed.
+        `ended_ns` alone does not show this. If a recording or log stops during an outage, `ended_ns` is set to the time
+        at which the outage was last observed.
         """
         return self.ended_ns is not None and (self.is_begin_seen or self.ended_ns > self.lasted_until_ns)
 
@@ -171,16 +183,17 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def weight(self) -> tuple[bool, int]:
-        """Sort key for finding the worst outage with `max`: (lasted at least `NOTICEABLE_S`, duration in ns).
+        """Sort key for finding the worst outage with `max`.
 
-        The duration is `longest_ns` if known, else `shortest_ns`: only the range with the highest upper limit is sure
-        to contain the longest duration. The flag keeps a merely possible pause from hiding a definite outage.
+        Outages known to have lasted at least `NOTICEABLE_S` rank highest, so that a possible pause never hides a
+        definite outage. Ties are broken by `longest_ns`, so that the chosen outage does not understate the worst case.
+        If `longest_ns` is unknown, `shortest_ns` is used.
         """
         return self.shortest_ns >= NOTICEABLE_S * NS, self.longest_ns or self.shortest_ns
 
     @property
     def text(self) -> str:
-        """The formatted duration, rounded outwards: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` if ongoing."""
+        """The duration as text: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` if the outage is ongoing."""
         return duration_range_text(self.shortest_ns, self.longest_ns) or _UNKNOWN_DURATION
 
     @property
@@ -221,8 +234,9 @@ class Outage(Struct, frozen=True, gc=False):
         """Return a suffix for `phrase`, such as ` (longest of 3 interruptions)`, or "" for a single interruption.
 
         Args:
-            outages: All outages, of which this is the worst. It is only called the longest if all lengths are known.
-            unlisted_count: See `Incident.unlisted_outages`.
+            outages: All outages, including this one, which must be the worst. If any has an unknown duration, the
+                suffix says "one of" instead of "longest of".
+            unlisted_count: The number of additional outages that are missing from `outages`.
         """
         count = count_interruptions(outages) + unlisted_count
         if count <= 1:
@@ -243,7 +257,7 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def past_effect(self) -> str:
-        """The `effect` in the past tense, for viewing history, regardless of whether the outage has since ended."""
+        """The `effect` clause in the past tense, even if the outage is ongoing. Used when displaying history."""
         return self.effect if self.certainty is Certainty.LOCAL else f"writes were {self.verb}"
 
     @property
@@ -296,7 +310,8 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         kind: A `*_CLUE` constant or the rule name, with a `:suffix` if the rule produces several kinds.
         node: The member, or "" for the cluster.
         at_ns: The time the clue became true. If a rule leaves it at 0, the finding's time is used.
-        text: A present-tense description whose first sentence is the summary, or "" if the clue is only a marker.
+        text: A description in the present tense. Its first sentence serves as a summary. Empty if the clue is only a
+            marker.
         message: The supporting raw message, or None if the clue is inferred from missing messages.
         value: The priority. A clue of the same kind and member with a higher value replaces this one.
         mark: A short past-tense label for a timeline marker, or "" for no marker.
@@ -322,7 +337,7 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     """A period in which the rule named `cause` kept reporting the same finding for `node` ("" for the cluster).
 
     Attributes:
-        is_probable: Whether another cause could produce the same symptoms.
+        is_probable: Whether the diagnosis is uncertain, because another cause could produce the same symptoms.
         is_begin_seen: False if the monitor missed the start, so the problem may have started earlier.
         is_end_seen: False if the monitor missed the end, so the problem may have lasted longer.
         ending: The reason the problem ended. Meaningless while the span is open.
@@ -338,7 +353,7 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
     is_lost: bool = False
     """Whether the member was not participating in the cluster."""
     is_past: bool = False
-    """Whether the problem was detected retrospectively, such as a restart inferred from the next uptime report."""
+    """Whether the problem was already over when it was detected, such as a restart revealed by a lower uptime."""
 
     since_ns: EpochNs
     """Start of the problem, according to the rule."""
@@ -371,7 +386,7 @@ class FindingSpan(Struct, frozen=True, gc=False, cache_hash=True, kw_only=True, 
 
     @property
     def is_lasting(self) -> bool:
-        """Whether the problem is ongoing, meaning that the span is open and was not detected retrospectively."""
+        """Whether the problem is ongoing: the span is open, and the problem was not already over when detected."""
         return self.is_open and not self.is_past
 
 
@@ -385,8 +400,9 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         until_ns: The end of the fault, or None while it is ongoing.
         severity: The fault's severity.
         ending: The reason the fault ended, or None while it is ongoing.
-        is_probable: Whether another cause could produce the same symptoms.
-        is_past: Whether the fault was detected retrospectively, so it started between `since_ns` and `until_ns`.
+        is_probable: Whether the diagnosis is uncertain, because another cause could produce the same symptoms.
+        is_past: Whether the fault was already over when it was detected. If so, it started at some point between
+            `since_ns` and `until_ns`.
         is_begin_seen: False if the monitor missed the start, so the fault may have started earlier.
         is_end_seen: False if the monitor missed the end, so the fault may have lasted longer.
         was_leader: Whether the member was the leader.
@@ -412,15 +428,18 @@ class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     def weight(self) -> tuple[bool, Severity, bool, int]:
         """Sort key for finding the most important fault with `max`.
 
-        The elements are: whether the fault is ongoing and above NOTICE; its severity; whether its damage is
-        permanent (`EndReason.EXPIRED`); and its duration in nanoseconds, or `-since_ns` while it is ongoing.
+        Ongoing faults above NOTICE rank highest. Ties are broken by severity, then by whether the damage is permanent
+        (`EndReason.EXPIRED`), and finally by duration. Of two ongoing faults, the older counts as longer.
         """
         is_pressing = self.until_ns is None and self.severity > Severity.NOTICE
         return is_pressing, self.severity, self.ending is EndReason.EXPIRED, (self.until_ns or 0) - self.since_ns
 
     @property
     def is_length_unknown(self) -> bool:
-        """Whether the actual duration may be either shorter or longer than the recorded times suggest."""
+        """Whether the duration is unknown, because the monitor missed the start and only detected the fault later.
+
+        The fault may have been shorter or longer than the interval from `since_ns` to `until_ns`.
+        """
         return self.is_past and not self.is_begin_seen
 
     @property
@@ -455,8 +474,9 @@ class Title(Struct, frozen=True, gc=False):
     Attributes:
         present: The title while the incident is ongoing.
         past: The title after the incident has ended.
-        timed: `past` with the duration of each part.
-        has_duration: False for a point in time, and for an outage, whose duration is a range.
+        timed: The same text as `past`, with the faults' durations added.
+        has_duration: Whether a single duration can be shown next to the title. False for instantaneous events, and for
+            outages, whose duration is only known as a range.
     """
 
     present: str = ""
@@ -473,7 +493,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     """
 
     subject: str
-    """The incident's subject, suffixed if needed to make it unique among open incidents. Part of `key`."""
+    """The incident's topic, with `+` appended until no other open incident has the same subject. Part of `key`."""
     opened_ns: EpochNs
     is_closed: bool = False
 
@@ -536,7 +556,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def names(self) -> tuple[str, ...]:
-        """The member names that may start one of the incident's messages and must not be capitalised."""
+        """The member names to pass to `capitalized`, so that they keep their case at the start of a message."""
         return (*self.nodes, *(node for outage in self.outages for node in outage.observed))
 
     @property
@@ -562,7 +582,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def upheld_spans(self) -> tuple[FindingSpan, ...]:
-        """The spans, excluding the quorum loss findings whose presumed outage was later withdrawn."""
+        """The incident's spans, without those that turned out to be false alarms.
+
+        A quorum loss (`silent_quorum`) is excluded if it was detected during one of the `withdrawn_outages`.
+        """
         if not self.withdrawn_outages:
             return self.spans
         periods = [(outage.began_ns.earliest, outage.ended_ns or 0) for outage in self.withdrawn_outages]
@@ -673,7 +696,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def is_countdown(self) -> bool:
-        """Whether the title shows a countdown, in which case also showing a duration would be confusing."""
+        """Whether the title counts down to a certificate's expiry.
+
+        Showing the incident's duration next to such a title would be confusing.
+        """
         return self.cause == "certificate"
 
     @property
@@ -685,8 +711,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def writes_text(self) -> str:
         """A user-facing message describing the incident's impact on writes.
 
-        Examples are `Writes were slow.` and `Writes continued.` The text does not describe the periods in `outages`,
-        and is "" if nothing else is known.
+        Examples are `Writes were slow.` and `Writes continued.` The message only adds to the information in `outages`,
+        and is "" if there is nothing to add.
         """
         if self.saw_outage and not self.outages:
             return "Writes were stopped for part of the time."
@@ -723,9 +749,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def worst_outage(self) -> str:
-        """A phrase such as `writes are stopped` if a harmful outage is the worst part of the incident, otherwise "".
+        """A phrase such as `writes are stopped` if an outage is the incident's most severe effect, otherwise "".
 
-        Data risks outrank outages. An outage that has ended only counts if it lasted at least `NOTICEABLE_S`.
+        A risk of data loss is more severe than any outage. An outage is ignored if `Outage.is_harmful` is false, or if
+        it has ended and may have lasted less than `NOTICEABLE_S`.
         """
         outage = self.outage
         is_about_data = any(fault.cause in _DATA_CAUSES for fault in self.faults)
@@ -748,11 +775,12 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """Build the two clauses of the incident's summary.
 
         Args:
-            title: One of the forms in `Incident.title`.
+            title: The `present`, `past` or `timed` text of `Incident.title`.
 
         Returns:
-            The title, including the new leader after a clear failover, and a description of the longest outage. The
-            latter is "" if there was no outage, it is ongoing, or only some of the faults have ended.
+            A (title, outage) pair. After a failover, the title gets a suffix such as `; n2 took over`. The second
+            clause describes the longest outage. It is "" if there was no outage, if an outage is ongoing, or if only
+            some of the faults have ended.
         """
         ongoing_count = sum(fault.until_ns is None for fault in self.faults)
         if 0 < ongoing_count < len(self.faults):

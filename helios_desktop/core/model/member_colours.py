@@ -33,7 +33,7 @@ _MEMBERS_PER_STROKE: Final = 3
 
 
 def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, int]:
-    """Return `slots` plus an unused slot for each new name. A slot is a number that selects a colour and a stroke.
+    """Return a copy of `slots` with a slot for each new name. A slot is a number that selects a colour and line style.
 
     Args:
         slots: The existing assignments, which never change.
@@ -53,7 +53,9 @@ def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, 
 
 
 def member_colours(slots: Mapping[str, int], other_names: Iterable[str] = ()) -> dict[str, MemberColour]:
-    """Return each node's colour. The stroke changes every three slots: solid, dashed, then dotted.
+    """Return each node's colour and line style.
+
+    The first three slots are solid, the next three dashed, and the next three dotted.
 
     Args:
         slots: Usually `ClusterState.all_colour_slots`.

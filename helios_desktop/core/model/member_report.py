@@ -34,7 +34,8 @@ KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 15
 """Number of `RequestCounts` samples to keep per peer.
 
-At one report per second and a 250 ms heartbeat, this covers the 50 responses from which a link's median is computed.
+A link's median latency is computed from 50 responses, so the samples must span at least that many. With a 250 ms
+heartbeat, 50 responses take 12.5 s, and one sample arrives per second.
 """
 RESERVED_FILES: Final = 150
 """Number of file descriptors that etcd reserves for storage and peers, so that clients cannot exhaust its limit."""
@@ -94,16 +95,18 @@ class Capabilities(Struct, frozen=True, gc=False):
         server: The noun used in messages: "member", or "server" for a gateway, recorder or demo server.
         is_own_process: Whether the server and the member are the same process, and so stop together.
         lists_servers: Whether the member list includes server addresses, so that one address suffices for discovery.
-        detects_freeze: Whether a hung process is reported as `Cause.NO_RESPONSE`, so that other timeouts indicate a
-            network problem.
+        detects_freeze: Whether a hung process can be told apart from a network problem. If so, a hang is reported as
+            `Cause.NO_RESPONSE`, and any other timeout points to the network.
         status_period_ns: The interval between status reports.
         contact_timeout_ns: The time after which a silent peer is considered lost.
-        slowdown: The polling interval multiplier. Already applied to the two durations above.
+        slowdown: The factor by which polling is slowed down. `status_period_ns` and `contact_timeout_ns` already
+            include it.
         has_topics: Whether the server pushes messages on subscribable topics, rather than only answering requests.
-        pushes_changes: Whether role changes, snapshots and metrics are reported only at the moment they occur.
+        pushes_changes: Whether the server pushes role changes, snapshots and metric updates as they occur, so that
+            silence means that nothing has changed.
         names_leader: Whether followers report the current leader.
-        reports_candidates: False if `Role.CANDIDATE` only means that a voter has no leader. That voter may just be
-            voting for another member.
+        reports_candidates: Whether `Role.CANDIDATE` means that the member is standing for election. If false, every
+            voter without a leader has this role.
         reports_latency: Whether leaders report their RPC latency.
         reports_measurements: Whether the server provides a `Measurement`, which shows pending writes and broken links.
         numbers_messages: Whether messages have sequence numbers, so that losses can be counted rather than estimated.
@@ -140,8 +143,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     def role_text(self, role: Role) -> str:
         """Return a role's display name in lower case.
 
-        A candidate is called "leaderless" if `reports_candidates` is false, because it may just be voting for another
-        member.
+        If `reports_candidates` is false, `Role.CANDIDATE` is shown as "leaderless". Such a server does not reveal
+        whether a member without a leader is standing for election or just voting.
         """
         return "leaderless" if role is Role.CANDIDATE and not self.reports_candidates else role.value
 
@@ -179,8 +182,8 @@ class Alarm(Struct, frozen=True, gc=False):
 class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
     """A member's Raft status. None means unknown.
 
-    These fields are inputs to the health evaluation, so a new field invalidates the health cache whenever it changes.
-    Do not add display-only fields here: read them from `NodeContext.status_message`.
+    Do not add display-only fields here, because each change to such a field would invalidate the cached health
+    evaluation. Read display-only values from `NodeContext.status_message`.
 
     Attributes:
         after_ns: The time of the request. The status was true at some time between `after_ns` and `at_ns`.
@@ -263,11 +266,11 @@ class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         contact_ns: A lower bound on the arrival time of the last message, or None if no message is known.
-        quiet_ns: The time since which no message has arrived, or None if unknown.
+        quiet_ns: The start of the peer's current silence, or None if unknown.
         is_failing: Whether the most recent requests to the peer failed.
         counts: The last `KEPT_COUNTS` consecutive samples, oldest first. Only reported by leaders.
         errors: The number of consecutive failed requests.
-        refused_ns: The time of the last report in which those failures included new refusals.
+        refused_ns: The time of the last report that showed the peer refusing a new connection, or None.
     """
 
     contact_ns: EpochNs | None = None
@@ -304,7 +307,8 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
     Attributes:
         at_ns: The time of the measurement.
-        since_ns: The start of the interval that the counts cover. If it is None, the counts are 0.
+        since_ns: The start of the interval over which counters such as `failed` and `syncs` were accumulated. If it is
+            None, these counters are 0.
         delay_ms: The response time in excess of network latency.
         pending: The number of client writes on this member that are waiting to be applied.
         failed: The number of client writes on this member that failed.
@@ -417,7 +421,8 @@ class PeerRoundTrip(Struct, frozen=True, gc=False):
     Attributes:
         ms: The latest value.
         before_ms: The previous value, from about 30 s earlier, or 0 if unknown.
-        usual_ms: The baseline, an upper bound on the lowest round-trip time since the member started.
+        usual_ms: The baseline for detecting increases: a conservative (high) estimate of the lowest round-trip time
+            since the member started.
         first_ns: The arrival time of the first value for this peer.
     """
 
@@ -430,7 +435,8 @@ class PeerRoundTrip(Struct, frozen=True, gc=False):
 class Certificate(Struct, frozen=True, gc=False):
     """The expiry time of a server's TLS certificate, in seconds since the epoch.
 
-    Nanosecond fields are unsuitable because they overflow in 2262 and are shifted when the local clock is adjusted.
+    The time is not an `EpochNs`, which cannot represent dates after 2262. `EpochNs` fields are also shifted when the
+    local clock is adjusted, whereas an expiry date is fixed.
     """
 
     expires_s: Annotated[int, Meta(ge=0, le=LAST_TIME_S)]
@@ -478,14 +484,15 @@ class MemberReport(Struct, frozen=True, gc=False):
         statuses: The last `KEPT_STATUSES` statuses of the current process, oldest first, including `status`.
         role: The latest role from a status or pushed change, with the observation that first reported it.
         other_role: The raw state reported by the server if `role` is unknown, otherwise "".
-        term: The latest term, tracked like `role`. None after a role change that did not include a term.
+        term: The latest term, with the observation that first reported it. None after a role change that did not
+            include a term.
         stopped: The server's report that the member is stopped. Cleared by the next status.
         timed_out: The last status request, if it timed out while other requests succeeded. Cleared by the next status.
         members: The member list sorted by ID, with the observation that first reported it on this connection. Includes
             the member itself unless its server omits it.
         lists_itself_twice: Whether another entry in the list has this member's ID.
-        hides_members: Whether the server or a proxy withholds the list, so `members` only contains members that have
-            responded.
+        hides_members: Whether the server or a proxy withholds the member list. If so, `members` only contains members
+            that have responded.
         contacts: The link status of each peer. Reports that predate the current role are ignored.
         measurements: The last `KEPT_MEASUREMENTS` measurements of the current process, oldest first.
         measured: The observation containing the latest measurement.
@@ -529,7 +536,10 @@ class MemberReport(Struct, frozen=True, gc=False):
     lacking_metrics_ns: Mapping[str, EpochNs] = MappingProxyType({})
     """Last arrival time of each custom metric that was missing from the latest message, by name."""
     means: dict[str, float] | None = None
-    """The `Metric.mean` of each histogram or summary by name, from the latest message that had one, or None."""
+    """The mean of each histogram or summary metric (see `Metric.mean`), by name.
+
+    The values come from the latest message that provided any mean. None until such a message arrives.
+    """
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
 

@@ -21,7 +21,7 @@ STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
 Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 """Signed 64-bit integer. JSON allows larger numbers, but every valid timestamp fits."""
 MAX_SLOWDOWN: Final = 4
-"""Maximum polling interval multiplier. Slower polling would leave gaps in the metric graphs."""
+"""Maximum factor by which polling may be slowed down. Slower polling would leave gaps in the metric graphs."""
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
 """Observer name for ticks, which the monitor generates itself."""
@@ -47,7 +47,8 @@ class Observation(Struct, frozen=True, gc=False):
     """A raw, timestamped input to the reducer, such as a message received from or sent to a gateway.
 
     Attributes:
-        observer: The session name: the `?node=` value if present, otherwise host:port. `MONITOR` for ticks.
+        observer: The name of the session that made the observation: its URL's `?node=` value if present, otherwise
+            host:port. Ticks use the name `MONITOR`.
         epoch: The 1-based connection number, or 0 before the first connection.
         received_ns: The wall-clock time, as `EpochNs`. Never decreases within a recording session.
         kind: The observation type.
@@ -219,10 +220,12 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
         retry_at_ns: The time of the next attempt, during backoff.
         token_expires_at_ns: The expiry time of the current token.
         login_path: The path of the last successful login, or "" before the first.
-        source: The registered source name, or "" to keep the current source (initially Helios).
+        source: The name of the `Source` (protocol client) that the connection uses, or "" if it is unchanged. Helios is
+            assumed until a source is named.
         node: The member expected at this address according to a member list. Used until a server responds.
-        slowdown: The polling interval multiplier. Ignored unless `source` is set.
-        tool: The CLI options from the last successful connection. Ignored unless `source` is set.
+        slowdown: The factor by which polling is slowed down. Ignored unless `source` is set.
+        tool: The options for the cluster's own CLI tool, from the last successful connection. Ignored unless `source`
+            is set.
         diagnosis: The specific failure, if known. Absent in 0.2.0 recordings.
     """
 

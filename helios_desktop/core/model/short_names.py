@@ -43,9 +43,10 @@ class ShortNames:
         return self._in_text.sub("", text) if self.domain else text
 
     def fit(self, name: str, fits: Callable[[str], bool]) -> str:
-        """Return the short name, elided with "…" until `fits` accepts it.
+        """Return the short name, truncated with "…" until `fits` accepts it.
 
-        The members' common prefix is elided before the end of the name, so the distinguishing part stays visible.
+        The prefix that all members share is removed first, so that the distinguishing part stays visible. If that is
+        not enough, the end of the name is truncated too.
         """
         short = self.of(name)
         if fits(short):

@@ -38,5 +38,8 @@ def plural(count: int, noun: str) -> str:
 
 
 def with_noun(template: str, noun: str) -> str:
-    """Replace the word “member” in a template with `noun`. Call this before substituting any names."""
+    """Replace the word “member” in a template with `noun`.
+
+    Call this before inserting any names, which may themselves contain that word.
+    """
     return re.sub(r"\bmember(?=s?\b)", noun, template)

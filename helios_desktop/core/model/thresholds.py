@@ -7,12 +7,15 @@ from helios_protocol.timestamps import NS
 PLANNED_NS: Final = 60 * NS
 """Time within which a member is expected to start during planned maintenance."""
 RESTART_PAUSE_NS: Final = 120 * NS
-"""Maximum interval between restarts in the same series. A member that runs for longer is not in a crash loop."""
+"""Maximum interval between two restarts of the same crash loop."""
 CHANGE_PAUSE_NS: Final = 20 * NS
 """Maximum interval between membership changes that are grouped together."""
 CRASH_LOOP_NS: Final = 300 * NS
 CRASH_LOOP_RESTARTS: Final = 3
-"""Number of restarts within `CRASH_LOOP_NS` that counts as a crash loop. Chosen because maintenance needs fewer."""
+"""Number of restarts within `CRASH_LOOP_NS` that counts as a crash loop.
+
+Routine maintenance restarts a member fewer times than this.
+"""
 FLAPPING_NS: Final = 60 * NS
 FLAPPING_ELECTIONS: Final = 3
 EXPIRES_DAYS: Final = 30

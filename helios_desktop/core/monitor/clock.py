@@ -108,9 +108,10 @@ class Clock:
         return self.steady_ns() + self.shift_ns
 
     def convert(self, observation: Observation) -> Observation:
-        """Return the observation with `shift_ns` added to its times, which must come from `steady_ns`.
+        """Convert an observation's timestamps from the monotonic clock to this clock by adding `shift_ns`.
 
-        A shifted `received_ns` is at least `min_time_ns`. Times inside a server's message are not changed.
+        The shifted `received_ns` is clamped to `min_time_ns`, so that time never runs backwards. Timestamps inside a
+        server's message are not changed.
         """
         if not self.shift_ns:
             return observation

@@ -20,7 +20,7 @@ from helios_system.tasks import in_background
 from helios_system.timeouts import wait_at_most
 
 DISCOVERY_TIMEOUT_S: Final = 10.0
-"""Time limit for member discovery, which happens after the second status message."""
+"""Time limit for discovering a cluster's members. Discovery has to wait for a server's second status message."""
 POLLING_FALLBACK_CAUSES: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
 """Causes that fail a check step but still allow the gateway to be monitored by REST polling."""
 _STATUS_STEPS: Final = frozenset({CheckStep.STATUS, CheckStep.MEMBER_STATUS})
@@ -39,7 +39,8 @@ class ClusterCheck:
 
     Attributes:
         results: The results of the steps that were not skipped, by server.
-        state: The cluster state observed after the steps. None until then, or if `is_ready` is false.
+        state: The cluster's state, collected by monitoring it briefly once the test has passed. None before that, or if
+            the test failed.
     """
 
     def __init__(
@@ -62,7 +63,10 @@ class ClusterCheck:
 
     @property
     def failures(self) -> dict[Address, CheckResult]:
-        """The first failed step of each server that cannot be monitored. Servers that are merely down come last."""
+        """The first failed step of each server that cannot be monitored.
+
+        Rejected credentials are listed first, and servers that appear to be down are listed last.
+        """
         working = self.working
         failures = []
         for address, results in self.results.items():
@@ -75,7 +79,7 @@ class ClusterCheck:
 
     @property
     def is_ready(self) -> bool:
-        """Whether the test passed: at least one server works, and every other server works or is merely down."""
+        """Whether the test passed: at least one server works, and any others failed only because they are down."""
         down = [address for address, result in self.failures.items() if self._is_down(address, result)]
         return bool(self.working) and len(self.working) + len(down) == len(self.results)
 

@@ -47,7 +47,10 @@ from helios_system.tasks import in_background
 METRICS_TIMEOUT_S: Final = 6.0
 """Time limit for the first metrics. They are polled every two seconds, and several ports may have to be tried."""
 STEP_TIMEOUT_S: Final = 60.0
-"""Time limit for the login and WebSocket steps. The session itself times out sooner, with a specific reason."""
+"""Fallback time limit for the login and WebSocket steps.
+
+The session's own timeouts normally expire first, and give a more specific error.
+"""
 PONG_TIMEOUT_S: Final = 3.0
 MAX_CLOCK_SKEW_MS: Final = 1_000
 """Clock skew that triggers a warning. Times are displayed to the second, so any larger skew is visible."""
@@ -279,8 +282,8 @@ class GatewayChecks:
     async def try_login(self) -> StepConclusion:
         """Start the session and check the login. Call this before the other steps.
 
-        The step fails if the login fails or takes longer than `STEP_TIMEOUT_S`. Only `try_socket` shows
-        whether the gateway accepts the token. A supplied token that has expired produces a warning.
+        The step fails if the login fails or takes longer than `STEP_TIMEOUT_S`. A user-supplied token is only checked
+        for expiry, which produces a warning. Whether the gateway accepts the token is tested later, by `try_socket`.
         """
         session = self._session
         source_session = await session.start()

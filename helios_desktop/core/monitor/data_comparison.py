@@ -17,8 +17,8 @@ from helios_protocol.sorting import sorted_names
 MAX_COMPARISONS: Final = 4
 """Maximum number of comparison rounds.
 
-Confirming a difference takes two rounds, and a compaction can invalidate a round. In each round, every member has to
-read its database.
+Confirming a difference takes two rounds, and a round must be repeated if a compaction invalidates it. The limit is low
+because each round makes every member read its whole database.
 """
 
 
@@ -139,9 +139,10 @@ def _revision_differences(
 ) -> dict[str, str]:
     """Detect members whose revision shows that their data differs, and return a message for each, keyed by name.
 
-    A member that has applied everything that a peer has committed is not merely lagging, so it should have reached that
-    peer's revision. Because a status response is not atomic, the values come from three successive readings: the peer's
-    position from `first`, the member's applied index from `second`, and the member's revision from `third`.
+    Once a member has applied all of a peer's committed entries, its revision should be at least as high as the peer's.
+    A lower revision means that the data differs. The fields of one status response are not read atomically, so the
+    values come from three successive readings: the peer's position from `first`, the member's applied index from
+    `second`, and the member's revision from `third`.
     """
     differences = {}
     for node, other in permutations(third, 2):

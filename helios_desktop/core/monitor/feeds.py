@@ -81,7 +81,8 @@ class FeedOwner(Protocol):
     def fetch_missing_history(self) -> None:
         """Start a background download of the history that precedes the relaying gateway's last checkpoint.
 
-        Call this repeatedly. It does nothing until the new run has been written, and downloads only once per run.
+        The download cannot start until the run created by `continue_from` has been written to the journal, so call this
+        repeatedly. At most one download is started per run.
         """
 
 
@@ -112,18 +113,21 @@ class DirectFeed:
             asyncio.get_running_loop().call_soon(self._flush_at_end_of_turn)
 
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
-        """Handle a result of `read_relayed`: a checkpoint switches the monitor to a `RelayedFeed`.
+        """Switch the monitor to a `RelayedFeed` if the relayed message is a checkpoint.
 
-        Observations are ignored, because they mean nothing without a checkpoint.
+        Relayed observations are ignored, because they can only be applied on top of the state in a checkpoint.
         """
         if isinstance(message, Checkpoint):
             self._flush()
             _continue_from(message, self._owner)
 
     def prepare_tick(self) -> bool:
-        """Apply any system clock correction, and return True because the monitor generates its own ticks.
+        """Adjust the monitor's clock to any change in the system time. Call this before each tick.
 
-        Call it before each tick. A correction of `CLOCK_JUMP_NS` or more shifts all timestamps and starts a new run.
+        A change of `CLOCK_JUMP_NS` or more shifts all timestamps in the state and starts a new run in the journal.
+
+        Returns:
+            Always True, meaning that the monitor must generate the tick itself.
         """
         owner = self._owner
         clock = owner.clock
@@ -178,8 +182,9 @@ class RelayedFeed:
     def on_observation(self, observation: Observation) -> None:
         """Handle a local tick, or an observation of this monitor's own connection to the relaying gateway.
 
-        A tick is applied. A lost connection sets `is_cut_off`, and is applied to every observer. An ordinary frame
-        means that the gateway no longer relays, so the monitor switches to a `DirectFeed` with an empty state.
+        Ticks are passed on to the monitor. If the gateway connection is lost, `is_cut_off` is set and every member's
+        connection is marked as lost too. A plain WebSocket message means that the gateway has stopped relaying, so the
+        monitor switches to a `DirectFeed` with an empty state.
         """
         owner = self._owner
         if observation.kind is Kind.TICK:
@@ -204,9 +209,10 @@ class RelayedFeed:
             owner.apply(*(connection_observation(name, epoch, at_ns, change) for name in names))
 
     def on_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
-        """Handle a result of `read_relayed`: apply observations, or replace the monitor's state with a checkpoint.
+        """Apply relayed observations, or replace the monitor's state with a relayed checkpoint.
 
-        While `is_cut_off`, nothing is applied until a checkpoint and then observations have arrived.
+        After a lost connection, a new checkpoint is required, and it is held back until observations follow. A stuck
+        gateway still sends its stale state, so a checkpoint alone does not confirm recovery.
         """
         owner = self._owner
         if isinstance(message, Checkpoint) and self.is_cut_off:
@@ -230,7 +236,7 @@ class RelayedFeed:
     def prepare_tick(self) -> bool:
         """Return whether the monitor must apply a `tick` observation itself. Call this whenever a tick is due.
 
-        The gateway normally supplies the ticks, so the result is True only while `is_cut_off`.
+        The gateway normally supplies the ticks, so the result is True only while the gateway connection is down.
         """
         return self.is_cut_off
 

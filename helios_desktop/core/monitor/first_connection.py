@@ -15,9 +15,10 @@ from helios_protocol.messages import Malformed, ServerError
 from helios_protocol.timestamps import NS
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
-"""Time limit for the first status.
+"""Time to wait for a server's first status after connecting.
 
-Covers two gateway status intervals, and is one second longer than a session's timeout for its first response.
+A gateway sends a status every 5 s, so this allows for two. A session gives up on a silent server after 12 s, so its own
+error is reported before this limit is reached.
 """
 
 
@@ -98,11 +99,13 @@ class FirstConnection:
     Call `update` after each observation, then read the attributes. The connection succeeds when any server sends a
     valid status, and fails when all servers have failed once.
 
-    An outage is not fatal when connecting directly to members or to a known cluster. A gateway, by contrast, is a
-    separate service in front of the cluster, so a new gateway address that does not work is probably wrong.
+    If no server responds, the cluster may just be down. For direct connections to members, or if `is_known` is true,
+    this sets `outage` and is not fatal. For a new gateway address it sets `failure`: a gateway runs separately from the
+    cluster, so the address is probably wrong.
 
     Args:
-        needs_status: Whether a status is required. Pass False if status is not subscribed, to accept any message.
+        needs_status: Whether a status is required. If false, any message counts as success. Pass False when not
+            subscribing to status messages.
         gateways: The number of servers that the monitor connects to.
         is_known: Whether the cluster is saved, or its members were previously discovered through these addresses.
 

@@ -314,9 +314,9 @@ def find_saved(clusters: Iterable[OpenCluster], saved_id: str) -> OpenCluster | 
 
 
 def _merged(current: ClusterConfig, requested: ClusterConfig) -> ClusterConfig:
-    """Merge the settings of a cluster that is opened again with its current settings.
+    """Return the settings to use when the user opens a cluster that is already open.
 
-    Opening it by address alone preserves its name, other gateways and credentials.
+    If `requested` only supplies an address, the current name, other gateways and credentials are kept.
     """
     requested = replace(requested, topics=current.topics)
     if requested.saved_id:

@@ -39,7 +39,7 @@ class ClusterKey(NamedTuple):
 
     Attributes:
         owner: An identifier that `key_of` derives from `SavedCluster.id`, or "" if the cluster is not saved.
-        places: The `Address.place` of each of its servers.
+        places: The location of each of the cluster's servers, as given by `Address.place`.
     """
 
     owner: str
@@ -145,8 +145,8 @@ def choose_journal(key: ClusterKey, default: Path) -> JournalInfo:
 
     Args:
         key: The cluster.
-        default: The path for a new journal, in the folder that is searched. If another journal has this path, a number
-            is added to the name.
+        default: The path for a new journal, whose parent folder is also searched for an existing journal. If another
+            journal has this path, a number is added to the name.
     """
     histories = list_journals(default.parent)
     if (own_history := find_journal(histories, key)) is not None:
@@ -171,8 +171,9 @@ def read_last_seen(path: Path) -> LastSeen | None:
 def apply_retention(folder: Path, now_ns: EpochNs, age_s: float) -> None:
     """Delete old data from journals that are not being recorded. Call this in a thread.
 
-    Because the system clock may be wrong, a date is trusted only once an hour of data has been recorded with it, and
-    not while the servers disagree with it. A journal that cannot be changed is logged and skipped.
+    A wrong system clock could make recent data look old. A new system date is therefore trusted only after an hour of
+    recording, and nothing is deleted while the servers report a different date. A journal that cannot be changed is
+    logged and skipped.
 
     Args:
         folder: The journal folder.

@@ -43,8 +43,9 @@ def describe_run(config: ClusterConfig, now_ns: EpochNs) -> RunInfo:
     """Return the `RunInfo` for a `JournalAppender` that records a cluster.
 
     Args:
-        config: The cluster. If it has seed history, the run starts with that history.
-        now_ns: The current time, at which the run starts otherwise.
+        config: The cluster. If it has simulated demo history (`seed_history`), the run is backdated to the start of
+            that history.
+        now_ns: The current time, which is the run's default start time.
     """
     about = _names(config)
     started_ns = now_ns if config.seed_history is None else config.seed_history.since_ns
@@ -151,7 +152,8 @@ def _metadata(config: ClusterConfig, history: JournalInfo) -> dict[str, str]:
 def _sync_metadata(monitor: Monitor, appender: JournalAppender, history: JournalInfo) -> None:
     """Keep the journal's metadata in sync with the monitor.
 
-    This records added addresses, and whether the servers' date differs from the local date, which retention relies on.
+    The metadata lists the cluster's current addresses. It also records whether the servers' clocks differ from the
+    local clock by more than a day, so that `apply_retention` does not delete data based on a wrong date.
     """
     config = monitor.config
     stored_differs: bool | None = None

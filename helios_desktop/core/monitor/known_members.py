@@ -1,7 +1,7 @@
 """Cache discovered member addresses on disk, as a fallback for when a cluster's configured addresses are down.
 
-Each cluster has a small file next to the journals. The journal itself is not used, because CLI commands have none and
-its retention period is short.
+Each cluster has a small file next to the journals. The addresses are not stored in the journal, because CLI commands
+run without one and journal data expires too soon.
 """
 
 import asyncio
@@ -34,7 +34,10 @@ _SOCKET_STARTS: Final = ("/", "@")
 Relative socket paths are not detected, because they can look like host:port.
 """
 _Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
-"""Members keyed by observer name. Names have no scheme, so the file cannot disable TLS or select another source."""
+"""Format of the cache file: member identities, keyed by observer name.
+
+The names contain no URL scheme, so a tampered file cannot disable TLS or switch to another protocol.
+"""
 
 _log = logging.getLogger(__name__)
 

@@ -119,10 +119,10 @@ class MemberSessions:
         self._superseded = WeakSet[SourceSession]()
         """Closing sessions whose last observations must not overwrite the state of their successors."""
         self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
-        """Futures that end each session.
+        """One future per session, by name. Resolving the future ends the session.
 
-        The result is the first exception raised by applying one of the session's observations, or None if the session
-        exceeded its rate limit.
+        Its result is the reason: the exception raised while applying one of the session's observations, or None if the
+        session exceeded its rate limit.
         """
         self._limiters: dict[str, FixedWindowLimiter] = {}
         """Per-session rate limiters for bytes added to the journal."""
@@ -132,7 +132,10 @@ class MemberSessions:
         self._has_too_many_members = False
         self._probe_limiter = FixedWindowLimiter(PROBES_PER_MINUTE)
         self._discovered: dict[str, str] = {}
-        """Discovered members, keyed by session name. An address may previously have belonged to another member."""
+        """The discovered member that each session was opened for, keyed by session name.
+
+        The name alone does not identify the member, because an address can be reused by another member.
+        """
         self._may_try_cached = True
         self._cached_members: dict[str, Identity] = {}
         """Members cached from an earlier launch and not yet confirmed by a member list, keyed by session name."""
@@ -175,7 +178,10 @@ class MemberSessions:
                 session.skip_backoff()
 
     def retry_missing(self) -> None:
-        """Skip the backoff for gateways that are `due_for_retry`. Call it once per second."""
+        """Reconnect to unresponsive gateways that are due for a retry, skipping their backoff.
+
+        Call this once per second.
+        """
         for name in due_for_retry(self._owner.state):
             if name in self.by_name:
                 self.by_name[name].skip_backoff()
@@ -271,9 +277,9 @@ class MemberSessions:
         return True
 
     def spend(self, applied: Sequence[RecordedObservation]) -> None:
-        """Charge the journal bytes of newly applied observations to their sessions. Call it after each batch.
+        """Count the journal space used by a batch of observations against their sessions' rate limits.
 
-        A session that exceeds its per-minute byte limit is disconnected.
+        Call this after applying each batch. A session that exceeds its per-minute byte limit is disconnected.
         """
         now_ns = self._steady_ns()
         # A relayed monitor has only one session, which is charged for all observers.
@@ -366,9 +372,10 @@ class MemberSessions:
     # Following the member list
 
     def _may_start_session(self, name: str) -> bool:
-        """Return whether the limits allow a new session for a discovered member, and count the attempt.
+        """Return whether a session may be started for a discovered member.
 
-        A refused member can be retried later.
+        Both the total number of sessions and the rate of new sessions are limited, and this call counts against the
+        rate limit. If the result is False, the caller may try again later.
         """
         if len(self.by_name) >= len(self._owner.config.addresses) + MAX_DISCOVERED_SESSIONS:
             if not self._has_too_many_members:
@@ -450,7 +457,8 @@ class MemberSessions:
     def try_cached_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
         """Fall back to the cached member addresses if all configured addresses are down. Happens at most once.
 
-        A responding configured address takes precedence, because it may now point to a different cluster.
+        The cache is not used while a configured address responds, because that address may now belong to a different
+        cluster than the cached members.
 
         Args:
             known: The remembered members.

@@ -67,14 +67,17 @@ _SYSTEM_RANDOM: Final = random.SystemRandom()
 _PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 _SEED_BATCH: Final = 24
-"""Number of seed history observations per batch. Applying a batch takes about as long as one GUI frame."""
+"""Batch size for applying the demo's simulated history. One batch takes about as long as one GUI frame."""
 _PROBE_S: Final = 0.1
 _STALL_NS: Final = NS
 """Stall threshold: the event loop is considered stalled if a sleep of `_PROBE_S` actually takes this long."""
 HISTORY_NS: Final = 86_400 * NS
 """Length of history to backfill from a gateway."""
 RECENT_NS: Final = 900 * NS
-"""Length of graph data kept in memory for a gateway's new clients. Older values are in the recorded history."""
+"""Time span of graph data that a gateway keeps in memory to send to new clients.
+
+Clients get older values from the recorded history.
+"""
 _JOURNALED_BYTES: Final = 4 * 1024 * 1024
 """Memory budget of the event log if older events can be read from the journal."""
 _RECENT_BYTES: Final = 2 * 1024 * 1024
@@ -86,9 +89,10 @@ Some events must stay in memory, because a later message can add details to an e
 
 
 HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]
-"""Coroutine function that backfills a journal, calling its last argument whenever older data has been added.
+"""Coroutine function that backfills a journal, given its path, a download function and a callback.
 
-Raises `CallError`, `RecordingError`, `sqlite3.Error` or `OSError`.
+The callback is invoked whenever older data has been added. The function may raise `CallError`, `RecordingError`,
+`sqlite3.Error` or `OSError`.
 """
 
 _log = logging.getLogger(__name__)
@@ -172,9 +176,10 @@ class Monitor:
             on_relayed=self._on_relayed,
         )
         self._seed_observers: set[str] = set()
-        """Observers from the seed history whose live session is still connecting.
+        """Observers from the demo's simulated history whose live session is still connecting.
 
-        The handover is silent unless the connection fails.
+        Their "connecting" phases are suppressed, so that the switch to live data does not look like a reconnect.
+        Connection failures are still reported.
         """
 
         self._group: asyncio.TaskGroup | None = None
@@ -205,7 +210,10 @@ class Monitor:
 
     @property
     def series(self) -> SeriesStore:
-        """The in-memory time series used for graphs. See also `listen_to_jumps`."""
+        """The in-memory time series used for graphs.
+
+        Use `listen_to_jumps` to be notified when this object is replaced.
+        """
         return self._projection.series
 
     @property
@@ -360,8 +368,9 @@ class Monitor:
         """Apply new connection settings, and replace only the affected sessions. Open incidents continue.
 
         Returns:
-            False if nothing was changed, and a new monitor is needed: `can_reconfigure` is False, or `config` keeps
-            none of the addresses that have identified the cluster, and so may be a different cluster.
+            Whether the settings were applied. If not, the caller must create a new monitor. That is necessary if
+            `can_reconfigure` is False, or if `config` drops every server that has reported a member list, because the
+            new addresses could then belong to a different cluster.
         """
         old_names = {address.name for address in self.config.addresses}
         new_names = {address.name for address in config.addresses}
@@ -434,7 +443,7 @@ class Monitor:
     def cut_off(self, name: str, change: ConnectionChange) -> None:
         """Mark every connection as failed, because the cluster cannot currently be monitored.
 
-        A later `run` only advances the time, and does not connect.
+        If `run` is called afterwards, it keeps the state's time up to date but opens no connections.
 
         Args:
             name: The `ObserverState.name` under which the failure is shown if the state has no observer yet.
@@ -516,7 +525,8 @@ class Monitor:
     def continue_from(self, state: ClusterState, series: SeriesStore) -> None:
         """Start a new run with the state and series from a relaying gateway's checkpoint.
 
-        If the monitor has `fetch_history`, the journal gets a gap before that run for `fetch_missing_history` to fill.
+        If backfill is enabled (see the `fetch_history` argument), the time before the checkpoint is marked as a gap in
+        the journal. `fetch_missing_history` fills that gap later.
         """
         if self._history_fetcher is None:
             self.replace_projection(state, series, self.state.now_ns)
@@ -528,7 +538,8 @@ class Monitor:
     def fetch_missing_history(self) -> None:
         """Start a background download of the gateway's history from before the last `continue_from`.
 
-        Call this repeatedly. It does nothing until the new run has been written, and downloads only once per run.
+        The download cannot start until the run created by `continue_from` has been written to the journal, so call this
+        repeatedly. At most one download is started per run.
         """
         if not self._unfetched_ns:
             return
@@ -559,7 +570,8 @@ class Monitor:
     ) -> None:
         """Replace the state, clear the event log and start a new run in the journal.
 
-        Recorded events keep their timestamps, so mixing old and new events would leave the log out of order.
+        The log is cleared because the new state may use a different clock. Old events keep their timestamps, so they
+        could appear to be later than new events.
 
         Args:
             state: The new state.
@@ -617,7 +629,10 @@ def _connects_to_members(config: ClusterConfig) -> bool:
 
 
 def _until_tick_s(now_ns: int) -> float:
-    """Return the time until the next tick: at least half a second, since a timer can fire a little early."""
+    """Return the number of seconds until the next tick.
+
+    The result is at least 0.5, so that a timer that fires slightly early does not cause the same tick twice.
+    """
     min_wait_ns = NS // 2
     earliest_ns = now_ns + min_wait_ns
     further_wait_ns = (TICK_OFFSET_NS - earliest_ns) % NS

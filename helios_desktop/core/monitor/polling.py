@@ -17,9 +17,9 @@ PUSH_TIMEOUT_NS: Final = 30 * NS
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: EpochNs) -> frozenset[type[Body]]:
     """Return the message types to poll from a gateway, because they are subscribed to but not pushed.
 
-    A status is also requested once when the leader or its gateway is lost, instead of waiting for the next one.
+    Polling is needed for the Go gateway, which pushes only two kinds of changes (wire.md §3).
 
-    The Go gateway pushes only two kinds of changes (wire.md §3). That gateway is recognised by its status messages.
+    When the leader or its gateway is lost, `Status` is also polled once, to avoid waiting for the next periodic status.
 
     Args:
         state: The cluster's current state.
@@ -46,7 +46,7 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: Epoch
 
 
 def histograms_of(observer: ObserverState) -> tuple[str, ...]:
-    """Return the sorted names of a gateway's histograms that have observations."""
+    """Return the sorted names of a gateway's non-empty histogram metrics."""
     metrics = {} if observer.report.metrics is None else observer.report.metrics.value.metrics
     return tuple(sorted(name for name, metric in metrics.items() if metric.type == "histogram" and metric.value))
 

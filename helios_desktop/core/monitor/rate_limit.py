@@ -64,7 +64,8 @@ class FixedWindowLimiter:
 def journal_bytes(applied: Iterable[RecordedObservation]) -> dict[str, int]:
     """Estimate the uncompressed bytes that observations and their events add to a journal, by observer name.
 
-    The events of the monitor's own ticks are charged to the observers whose messages they contain as evidence.
+    An event stores copies of the messages that support it. If a tick triggered the event, each copy counts against the
+    observer that received the original message.
     """
     sizes: dict[str, int] = defaultdict(int)
     for recorded in applied:

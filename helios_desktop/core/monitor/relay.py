@@ -58,8 +58,8 @@ class NamedCheckpoint(Checkpoint):
     def applied_to(self, config: ClusterConfig) -> ClusterConfig:
         """Return `config` with this checkpoint's cluster name, environment label and colour as defaults.
 
-        The name replaces only a name that was derived from the addresses. The label and the colour apply only if
-        `config.environment` is empty.
+        The checkpoint's name is used only if `config` still has the default name derived from its addresses. The label
+        and the colour apply only if `config.environment` is empty.
         """
         if self.name and config.name == short_name(config.addresses):
             config = replace(config, name=safe_name(self.name))

@@ -1,7 +1,8 @@
 """Backfill a journal with history downloaded from a gateway, one hour at a time, newest first.
 
 When a gateway starts relaying its observations, the journal has a gap up to the gateway's checkpoint (see `NewRun`).
-`fetch_history` inserts each downloaded part at the end of that gap. Any remainder is fetched after the next reconnect.
+`fetch_history` inserts each downloaded part at the end of that gap. If the download is interrupted, it resumes after
+the next reconnect.
 """
 
 import asyncio

@@ -80,9 +80,9 @@ class RecordingLoader:
 
         Args:
             path: The recording or journal.
-            now_ns: The current time, for the manifest of a copy.
+            now_ns: The current time, which is stored in the manifest if a rebuilt copy is made.
             reanalyzes: Whether to reanalyze a copy of the recording with the current rules.
-            run: Runs the slow part in a thread. The default shows no progress.
+            run: A callback that runs the blocking work in a thread. The default shows no progress.
 
         Returns:
             The replay, and a warning for the user. The warning is "" unless the file is

@@ -13,10 +13,10 @@ from helios_protocol.timestamps import EpochNs
 
 _LONG_INCIDENT_SPANS: Final = 5
 _LONG_INCIDENT_COST: Final = 4
-"""Weight of each observation towards the next checkpoint during a long incident.
+"""Factor by which checkpoints become more frequent during a long incident.
 
-Long incidents, such as a night of repeated elections, are much slower to replay. A higher weight makes checkpoints more
-frequent, which keeps seeking fast.
+Seeking replays the observations since the last checkpoint. Long incidents, such as a night of repeated elections, are
+much slower to replay, so they need more checkpoints to keep seeking fast.
 """
 
 
@@ -25,7 +25,8 @@ def checkpoint_of(projection: ClusterProjection, known: Versions) -> Checkpoint:
 
     Args:
         projection: The projection, which is not changed.
-        known: `versions(projection.series)` from the previous checkpoint, or `{}` to include all samples.
+        known: The result of `versions(projection.series)` at the previous checkpoint. Only samples added since then are
+            included. Pass `{}` to include all samples.
     """
     samples = new_samples(projection.series, known)
     return Checkpoint(

@@ -67,7 +67,7 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPro
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Called periodically with 0, so that it can raise to cancel.
+        on_progress: Called periodically, and may raise an exception to cancel. Its argument is always 0.
     """
     run = time_slice.run
     before = time_slice.first_seq - 1
@@ -95,11 +95,12 @@ def start_checkpoints(
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Called periodically with 0, so that it can raise to cancel.
+        on_progress: Called periodically, and may raise an exception to cancel. Its argument is always 0.
 
     Returns:
-        The checkpoint just before the slice. If it had to be computed, it is followed by the first checkpoint inside
-        the slice (if any), trimmed to the samples since the start of the slice.
+        One or two checkpoints. The first has the state just before the slice. If it had to be computed, its graph
+        samples overlap with those of the next stored checkpoint. If that checkpoint is inside the slice, it is returned
+        too, without the duplicate samples.
     """
     run = time_slice.run
     previous_seq = time_slice.first_seq - 1
@@ -132,8 +133,8 @@ def start_checkpoints(
 def _continue_series(projection: ClusterProjection, earlier: bytes, following: CheckpointRow | None) -> Versions:
     """Prepare the projection to recompute the samples between two checkpoints, and return its series versions.
 
-    Carried-over values and the user's metric selection come from the checkpoints, because observations do not record
-    them.
+    Replaying observations is not enough to reproduce the samples. The series' previous values are restored from the
+    encoded samples in `earlier`, and the metrics that the user chose to graph are read from `following`.
     """
     with suppress(SamplesError):
         projection.series = restore_series([earlier] if earlier else ())

@@ -215,7 +215,7 @@ def copy_part_of(reader: JournalReader, time_slice: TimeSlice, on_progress: OnPr
     Args:
         reader: The open recording.
         time_slice: A slice of that recording.
-        on_progress: Called with 0 while checkpoints are computed, so that it can raise to cancel.
+        on_progress: Called periodically, and may raise an exception to cancel. Its argument is always 0.
 
     Raises:
         RecordingError: The recording is damaged.
@@ -254,7 +254,10 @@ def _is_same_run(last: TimeSlice, time_slice: TimeSlice) -> bool:
 
 
 def _is_adjacent(last: TimeSlice, part: CopyPart) -> bool:
-    """Return whether `part` starts exactly where `last` ends. Both must use the same recorder's numbering."""
+    """Return whether `part` starts exactly where `last` ends.
+
+    This compares observation and event numbers, so both must have been numbered by the same recorder.
+    """
     return part.time_slice.first_seq == last.last_seq + 1 and part.first_event == last.end_event
 
 
@@ -268,10 +271,18 @@ def _last_samples(reader: JournalReader, part: CopyPart) -> tuple[int, bytes]:
 
 
 def _join(reader: JournalReader, part: CopyPart, later: bytes) -> tuple[Sequence[CheckpointRow], bytes]:
-    """Divide graph samples between a backfilled part and the run that follows it.
+    """Redistribute graph samples when a backfilled part is inserted before an existing run.
 
-    `later` contains the encoded samples of that run's first checkpoint. Each sample belongs to the first checkpoint
-    after it. Returns the part's initial checkpoints and the samples that stay with the run.
+    A sample must be stored in the first checkpoint after it. The run's first checkpoint may contain older samples that
+    now belong in the part's checkpoints.
+
+    Args:
+        reader: The recording that contains `part`.
+        part: The backfilled part.
+        later: The encoded samples of the run's first checkpoint.
+
+    Returns:
+        The part's updated initial checkpoints, and the samples that stay in the run's first checkpoint.
     """
     states = part.states
     rest = split_samples(later, *_last_samples(reader, part))[1]

@@ -38,7 +38,10 @@ from helios_desktop.core.model.observation import Observation
 from helios_protocol.timestamps import EpochNs
 
 _RECENT: Final = 10
-"""Number of recent leaderships and outages needed to determine roles, the leader and write availability."""
+"""Number of recent leaderships and outages that `members_at` keeps when replaying.
+
+Older entries are not needed to determine roles, the leader and write availability.
+"""
 SAMPLED_CHECKPOINTS: Final = 200
 """Number of checkpoints from which graph samples are restored.
 
@@ -59,7 +62,7 @@ class ReplayPosition:
 
     Attributes:
         projection: The state, the events and the series after an observation.
-        stored: The versions of the series at the last checkpoint.
+        stored: The version of each time series at the last checkpoint, used to find the samples added since then.
     """
 
     projection: ClusterProjection
@@ -83,8 +86,8 @@ def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> 
         until: The last observation number to include.
 
     Returns:
-        One step for each observation. Its events are None if the run has the current
-        `FOLD_VERSION`, since the reducer then derives the same events.
+        One step for each observation. If the run was recorded with a different reducer version (`FOLD_VERSION`), each
+        step carries the recorded events. Otherwise its `events` is None, because replaying reproduces them.
     """
     if run.fold != FOLD_VERSION:
         recorded = reader.observations_with_events(after, until)
@@ -100,7 +103,7 @@ def position_at(reader: JournalReader, seq: int, checkpoints: int = 0) -> Replay
     Args:
         reader: The open recording.
         seq: The observation's sequence number. A number before the first run selects that run's first observation.
-        checkpoints: The number of checkpoints to restore the series from, or 0 for enough to fill them.
+        checkpoints: The number of checkpoints to load graph samples from. 0 selects the default, `SAMPLED_CHECKPOINTS`.
 
     Raises:
         EmptyRecordingError: The recording has no run.
@@ -138,7 +141,7 @@ def state_at(reader: JournalReader, run: RunRow, seq: int) -> ClusterState:
 def members_at(reader: JournalReader, seq: int, known: tuple[ClusterState, int] | None = None) -> ClusterState:
     """Return the state after observation `seq`, omitting incidents and old elections for speed.
 
-    For an unstable cluster, these account for most of the time spent in `state_at`.
+    For an unstable cluster, `state_at` spends most of its time on incidents and old elections.
 
     Args:
         reader: The open recording.
@@ -178,8 +181,8 @@ def all_roles(
 ) -> Mapping[str, tuple[RoleSpan, ...]]:
     """Return the role history of each node, extended backwards from the run's checkpoints.
 
-    A state keeps only the last `MAX_ROLE_SPANS` per node, which may cover just an hour: a partitioned node starts
-    elections all the time, and each one is a new term.
+    A single state is not enough, because it keeps only the last `MAX_ROLE_SPANS` spans per node. A partitioned node
+    adds a span with every election that it starts, and can reach that limit in an hour.
 
     Args:
         reader: The open recording.

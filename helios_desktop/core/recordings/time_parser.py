@@ -71,7 +71,7 @@ def parse_instant(text: str) -> Instant:
 
     Returns:
         An `EpochNs` for `2024-01-15T10:30:00Z`, a `TimeOfDay` for `10:30` or `10:30:15`, and a `BeforeEnd` for `-30m`
-        or `30m`. A `DateAndTime` for `2024-01-15`, and for `2024-01-15 10:30:00`, as the exports write it.
+        or `30m`. A `DateAndTime` is returned for `2024-01-15` or `2024-01-15 10:30:00` (the format used in exports).
 
     Raises:
         TimeParseError: The text is not a valid time in any of these forms.
@@ -99,8 +99,8 @@ def resolve(instant: Instant, first_ns: EpochNs, last_ns: EpochNs, zone: tzinfo 
     """Convert a parsed instant to an absolute timestamp, which may lie outside the recording.
 
     Args:
-        instant: The result of `parse_instant`. A time of day is placed on the day on which the recording contains it,
-            or on the recording's only day.
+        instant: The result of `parse_instant`. A time of day such as `10:30` gets the date that puts it inside the
+            recording. If the recording covers a single date, that date is always used.
         first_ns: The start of the recording.
         last_ns: The end of the recording.
         zone: The time zone for a time of day, or None for local time.

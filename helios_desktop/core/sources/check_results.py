@@ -66,7 +66,7 @@ class StepConclusion(Struct, frozen=True):
         advice: Suggested next step for the user, or "".
         cause: Cause of the failure or warning, or `NONE`.
         brief: One- or two-word result for compact lists, or "" if the step name is enough.
-        diagnosis: A refinement of `cause`, or `NONE`.
+        diagnosis: A more specific explanation of the failure than `cause`, or `NONE`.
         title: Failure headline, such as "Connection refused", or "" if `text` is not a failure message.
         reason: Explanation of `title`, such as "nothing is listening on that port", or "".
     """
@@ -93,7 +93,7 @@ class CheckResult(Struct, frozen=True):
         advice: Suggested next step for the user, or "".
         cause: Cause of the failure or warning, or `NONE`.
         brief: One- or two-word result, or "" if the step name is enough.
-        diagnosis: A refinement of `cause`, or `NONE`.
+        diagnosis: A more specific explanation of the failure than `cause`, or `NONE`.
         title: Failure headline, such as "Connection refused", or "" if `text` is not a failure message.
         reason: Explanation of `title`, such as "nothing is listening on that port", or "".
     """

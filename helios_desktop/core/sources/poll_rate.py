@@ -8,14 +8,15 @@ from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_protocol.timestamps import NS
 
 STABLE_LEVELS: Final = math.log2(MAX_SLOWDOWN)
-"""Highest `Throttle.level` that only slows stable clusters, meaning those without an open incident."""
+"""The `Throttle.level` above which clusters with an open incident are slowed too."""
 MAX_LEVEL: Final = 2 * STABLE_LEVELS
 _START_INTERVAL_S: Final = 0.05
 """Interval between monitor starts, roughly the time needed for one cluster's TLS handshakes."""
 _SETTLING_NS: Final = 4 * NS
-"""Delay between speeding up polling and lowering `reported_slowdown`. It is multiplied by the previous slowdown.
+"""Base delay before `PollRate.reported_slowdown` drops after polling has sped up.
 
-This leaves time for the poll that is already scheduled, and for two more at the faster rate.
+The actual delay is this value times the old slowdown. That leaves time for the poll that is already scheduled, and for
+two more at the faster rate.
 """
 
 
@@ -23,8 +24,8 @@ class Throttle:
     """Shared throttle that slows polling on an overloaded event loop, starting with clusters without open incidents.
 
     Attributes:
-        level: Number of doublings of the stable clusters' polling period, from 0 to `MAX_LEVEL`. A fraction applies
-            to that share of the clusters: at 0.25, a quarter of them are polled half as often.
+        level: Throttling strength, from 0 (off) to `MAX_LEVEL`. Each whole step doubles the polling period. Fractions
+            affect only some clusters: at 0.25, a quarter of those without an incident are polled half as often.
     """
 
     def __init__(self) -> None:
@@ -51,8 +52,8 @@ class PollRate:
 
     Attributes:
         slowdown: Polling period multiplier. Always a power of two, so that polls stay aligned.
-        reported_slowdown: Slowdown reported by sessions. It increases with `slowdown`, but only decreases once the
-            latest reports reflect the faster rate.
+        reported_slowdown: The multiplier that sessions report to the monitor. It follows an increase in `slowdown`
+            immediately, but a decrease only after a few polls at the faster rate.
     """
 
     def __init__(self, min_slowdown: int = 1, rank: float = 0.0) -> None:
@@ -68,8 +69,8 @@ class PollRate:
         Args:
             level: The current `Throttle.level`.
             now_ns: The current time on the monitor's steady clock (`steady_ns`). Only differences matter.
-            is_stable: Whether the cluster has no open incident. If False, only the part of `level` above
-                `STABLE_LEVELS` applies.
+            is_stable: Whether the cluster has no open incident. A cluster with an incident is not slowed until `level`
+                exceeds `STABLE_LEVELS`.
         """
         doublings = int(max(0.0, level if is_stable else level - STABLE_LEVELS) + self._rank)
         old_slowdown = self.slowdown

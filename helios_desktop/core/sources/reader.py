@@ -67,7 +67,8 @@ class Reader(Generic[M]):
 
     Attributes:
         memory: Type of the per-observer parser state: a frozen struct without required arguments. The state is stored
-            in checkpoints, and its times are shifted according to their annotations (`monitor/clock.py`).
+            in checkpoints. Its timestamp fields must be annotated as such, so that `monitor/clock.py` can adjust them
+            after a clock change.
         capabilities: Default server capabilities, used until a `ParseResult` overrides them.
         read: Parse function. Takes the state, the report, any observation except a tick, and the states of the source's
             other observers. Must not raise on any input.

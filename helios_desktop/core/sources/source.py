@@ -55,18 +55,19 @@ class SessionOptions:
         on_observation: Called with each observation. Must return quickly, since it blocks receiving.
         now_ns: Returns the current time on a monotonic clock.
         rng: Source of retry jitter.
-        phase_ns: Offset of each poll from a multiple of the polling period.
+        phase_ns: Offset of each poll within the polling period, so that clusters are not all polled at once.
         poll_rate: Polling rate, which may change at any time.
-        node: Node to request from the server, or the node listed for this address in a member list, if any.
+        node: Name of the node to monitor, if known. A gateway is asked for this node. For a discovered member, it is
+            the name from the member list.
         topics: The initial subscription.
-        epoch: Last epoch used by a previous session with this name, so that epochs stay unique.
+        epoch: Last connection number used by a previous session with this name. Numbering continues from it.
         refused: Rejected passwords that must not be retried, shared by all sessions in the process.
         cluster: Key shared by a cluster's sessions, used to serialize logins with a new password.
         on_members: Called periodically with each member's address, if the addresses are reachable from this machine.
         earlier: The member previously seen at this address. If a different server responds, the session is rejected
             without sending a password or recording its data.
-        may_try: Returns whether another probe is allowed. Call it before each trial connection to an address from a
-            member list.
+        may_try: Rate limiter for member discovery. Call it before probing an address from a member list, and skip the
+            probe if it returns False.
         relay_protocols: WebSocket subprotocols of gateways that relay their own observations.
         on_relayed: Called with each message received over one of the `relay_protocols`.
     """
@@ -214,7 +215,7 @@ class Source:
         schemes: Schemes suggested by the "Unsupported scheme" error.
         ports: Ports that select this source, even with `http://` or without a scheme.
         parse_address: Parses an address with one of the source's additional schemes; returns None for any other text.
-        qualify: Rewrites comma-separated addresses with a scheme that selects this source on any port.
+        qualify: Adds this source's scheme to comma-separated addresses, so that they select it regardless of port.
         find_proxy: Chooses the proxy for an address. None selects curl's rules.
     """
 

@@ -77,7 +77,8 @@ def completion_variable(name: str) -> str:
 def check_option_values(command: click.Command, args: Sequence[str]) -> None:
     """Raise `click.UsageError` if an option is followed by another option instead of its value.
 
-    For `--out --force`, click would write a file named “--force”. `args` are the unparsed arguments of `command`.
+    Without this check, click would parse `--out --force` as an output file named “--force”. `args` are the unparsed
+    arguments of `command`.
     """
     # WORKAROUND(click 8.5): it takes the next option as the value. Remove this function when click can refuse that.
     options = [option for option in command.params if isinstance(option, click.Option) and not option.is_flag]

@@ -20,8 +20,8 @@ def isolate_lookups(loop: asyncio.AbstractEventLoop) -> None:
 class _Resolver:
     """Resolver that runs each lookup in its own daemon thread and deduplicates concurrent identical lookups.
 
-    A lookup cannot be cancelled, and takes many seconds if a name server does not respond. uvloop runs only two at a
-    time, so the members of one cluster would block all others.
+    A lookup cannot be cancelled, and takes many seconds if a name server does not respond. uvloop's own resolver runs
+    only two lookups at a time, so one cluster's hung lookups would block those of every other cluster.
     """
 
     def __init__(self) -> None:

@@ -72,8 +72,8 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
 class _SharedFileHandler(WatchedFileHandler):
     """Log handler for a file that is shared between processes and readable only by its owner.
 
-    To rotate the file, one process copies and truncates it while the others wait, because Windows cannot rename an open
-    file.
+    Windows cannot rename an open file, so the log is rotated by copying and truncating it. One process does this while
+    the others wait.
     """
 
     def _open(self) -> TextIOWrapper:

@@ -28,7 +28,7 @@ _ALWAYS: Final = {
     "libfontconfig.so.1": ("libfontconfig1", "fontconfig", "fontconfig"),
     "libgssapi_krb5.so.2": ("libgssapi-krb5-2", "krb5-libs", "krb5"),
 }
-"""Libraries that Qt needs even without a display, mapped to their package names in `_INSTALL` order."""
+"""Libraries that Qt needs even without a display, mapped to their (Debian, Fedora, Arch) package names."""
 _BY_PLATFORM: Final = {
     "xcb": {
         "libxcb-cursor.so.0": ("libxcb-cursor0", "xcb-util-cursor", "xcb-util-cursor"),

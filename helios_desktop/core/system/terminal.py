@@ -140,7 +140,7 @@ class EscapingStream:
 def unescaped(stream: TextIO) -> TextIO:
     """Unwrap an `EscapingStream`. Any other stream is returned unchanged.
 
-    Use it for text that is already safe and has colours, or that must not be changed.
+    Use this when escaping would corrupt the output, for example for trusted text with ANSI colour codes.
     """
     return stream.stream if isinstance(stream, EscapingStream) else stream
 

@@ -24,17 +24,17 @@ The limit prevents a deadlock if the loop is itself waiting for a resource that 
 """
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
-"""Callback that returns whether the current job was cancelled.
+"""Context variable with the function that an `in_thread` job calls to check whether it has been cancelled.
 
-After cancellation, reading a recording raises `sqlite3.OperationalError`.
+Database reads check it too, so a cancelled job that reads a recording gets `sqlite3.OperationalError`.
 """
 
 
 async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: False) -> T:
     """Run a blocking call in a thread, and return its result or raise its exception.
 
-    If this task is cancelled, `is_cancelled.get()()` becomes True within the call, and the task waits for the call to
-    finish. The cancellation check also periodically yields to the event loop.
+    Cancellation is cooperative: `call` should poll the function in `is_cancelled` and stop when it returns True. A
+    cancelled task waits for `call` to finish. Polling also pauses the thread now and then to let the event loop run.
 
     Args:
         call: The blocking work.

@@ -16,7 +16,7 @@ MAX_ERRORS: Final = 20
 """Maximum number of exceptions in a traceback, including causes and members of exception groups."""
 OUTER_FRAMES: Final = 10
 INNER_FRAMES: Final = 40
-"""Number of outermost and innermost frames kept in a long traceback, such as one from infinite recursion."""
+"""Number of innermost frames kept when a long traceback is truncated. `OUTER_FRAMES` are kept at the other end."""
 
 
 def error_identity(error: BaseException) -> str:
@@ -26,9 +26,10 @@ def error_identity(error: BaseException) -> str:
 
 
 def error_kind(error: BaseException) -> str:
-    """Return the error's class name with its errno or missing identifier, if any, such as `OSError ENOSPC`.
+    """Return a short label for an error, such as `OSError ENOSPC` or `NameError foo`.
 
-    The result is safe to log, because it contains nothing from the error's message.
+    The label is the class name, plus the errno or the name that was not found. It is safe to log, because it does not
+    include the error's message.
     """
     name = type(error).__name__
     match error:

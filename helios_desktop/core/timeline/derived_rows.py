@@ -1,7 +1,7 @@
 """Build timeline rows that span several events, such as faults, outages and gaps in the data.
 
-This module also builds the "Monitoring started" row, and the rows for events that another row may already summarize.
-All these "derived" rows are few enough to keep in memory.
+This module also builds the "Monitoring started" row, and the rows for events such as leader changes, which must be
+checked against other rows for duplicates. There are few of these "derived" rows, so all are kept in memory.
 """
 
 from bisect import bisect_right
@@ -53,7 +53,7 @@ DERIVED_ROW_TYPES: Final = frozenset(
 )
 """Event types whose rows are built by `DerivedRowBuilder`."""
 _SAME_TIME_NS: Final = 12 * NS
-"""Maximum skew between reports of the same occurrence: two status intervals plus a margin."""
+"""Maximum time between two reports of the same event: two status intervals plus a margin."""
 _TOGETHER_NS: Final = 2 * NS
 SHORTEST_GAP_NS: Final = 10 * NS
 _NO_END: Final = 2**62
@@ -153,7 +153,7 @@ class DerivedRowBuilder:
 
         Args:
             number: The event number, or -1 for an incident that predates the first event.
-            event: The event to add. For each incident, only the highest-numbered event is used.
+            event: The event to add. An incident has one event per update, and only the latest is used.
         """
         body = event.body
         if isinstance(body, Incident):
@@ -324,8 +324,8 @@ class DerivedRowBuilder:
     def _start(self, events: Sequence[tuple[Row, Fact]]) -> Iterator[Row]:
         """Yield the "Monitoring started" or "Recording started" row.
 
-        If the existing leader was reported right after the start, this row names it, and the leader's own row is
-        yielded as a minor event.
+        If the cluster already had a leader, and reported it right after the start, the start row names that leader. The
+        leader change row is then redundant, so it is yielded with its kind changed to `RowKind.STEPS`.
         """
         if (at_ns := self.first_ns) is None:
             return
@@ -467,7 +467,10 @@ def _latency_spike_rows(
     cut_ns: Mapping[LatencyRise, int],
     faults: PeriodIndex,
 ) -> Iterator[tuple[str, Row]]:
-    """Yield `(replaced key, new row)` for each latency spike. The new row replaces the peak event's row."""
+    """Yield a `(key, row)` pair for each latency spike that no fault explains.
+
+    `row` spans the whole spike. `key` identifies the row that it replaces, which only marks the spike's peak.
+    """
     peaks: dict[object, Row] = {}
     latest: dict[object, LatencyRise] = {}
     for row, body in events:

@@ -31,8 +31,8 @@ class EvidenceLine(NamedTuple):
     """One observation that supports the diagnosis of an incident.
 
     Attributes:
-        what: The time and the first sentence.
-        more: Further sentences, or "".
+        what: The timestamp and the first sentence of the observation's description.
+        more: The rest of the description, or "".
         source: The origin of `message`, such as "message of node1". Empty if there is no message.
         message: The raw message, or None if the evidence is that messages are missing.
     """
@@ -56,7 +56,10 @@ class _Candidate(NamedTuple):
 
 
 def evidence_of(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
-    """Return the most relevant clues, oldest first. Clues that differ only in their member share a line."""
+    """Return an incident's most relevant clues as evidence lines, oldest first.
+
+    If several members have the same clue, they are listed together on one line.
+    """
     clues_by_text: dict[str, list[Clue]] = {}
     for clue in _relevant_clues(incident):
         clues_by_text.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
@@ -94,7 +97,8 @@ def _seen_ns(clue: Clue) -> int:
 def _relevant_clues(incident: Incident) -> list[Clue]:
     """Return the clues to show as evidence, most relevant first.
 
-    Clues about effects that do not support the diagnosis are omitted, because the impact section covers them.
+    Clues that only describe the incident's consequences are omitted. They do not support the diagnosis, and the
+    incident description already reports them as its impact.
     """
     causes = {fault.cause for fault in incident.faults}
     symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}

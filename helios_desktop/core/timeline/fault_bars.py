@@ -1,4 +1,4 @@
-"""Fault bars for node lanes and graphs, derived from timeline rows to keep the views consistent."""
+"""Build the bars that mark faults on charts. They are derived from timeline rows, so that all views agree."""
 
 import math
 from collections.abc import Iterable
@@ -44,7 +44,7 @@ def fault_bars(periods: Iterable[Row]) -> list[FaultBar]:
 
 
 def latency_spike_bars(periods: Iterable[Row]) -> list[FaultBar]:
-    """Return one bar per latency spike. Spikes are not faults, so they appear only as unlabelled bands on graphs."""
+    """Return one bar per latency spike. Unlike fault bars, these are drawn on graphs without a label."""
     return [_bar(row, "", is_critical=False) for row in periods if row.type == "latency_rise"]
 
 
@@ -68,7 +68,7 @@ def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:
 def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
     """Return the time ranges of faults and latency spikes, in epoch seconds.
 
-    These ranges are excluded from the baseline shown as *Usually*.
+    These ranges are excluded when computing a metric's baseline (its typical value).
     """
     rows = (row for row in periods if row.type == "latency_rise" or has_bar(row))
     return sorted((row.at_ns / NS, math.inf if row.is_lasting else row.until_ns / NS) for row in rows)

@@ -137,7 +137,11 @@ def end_label(row: Row) -> str:
 
 
 def _fault_kind(fault: Fault, incident: Incident) -> RowKind:
-    """Classify a fault as `STEPS` if it duplicates another row, `OTHER` if planned or harmless, or else `FAULTS`."""
+    """Return the category of a fault's timeline row.
+
+    The result is `STEPS` if another row reports the same fact, `OTHER` if the fault is planned or harmless, and
+    `FAULTS` otherwise.
+    """
     if fault.cause == "leader_change" or (fault.cause == "membership_change" and fault.severity < Severity.WARNING):
         return RowKind.STEPS
     is_repeat = _is_effect(fault) and not RULES[fault.cause].has_duration

@@ -73,8 +73,9 @@ def group_repeats(rows: Iterable[Row], zone: Zone, *, has_older: bool = False) -
     Args:
         rows: Timeline rows in any order.
         zone: The time zone for formatting and for day boundaries. A group never spans two days.
-        has_older: Whether older rows exist. If so, counts of the oldest adjacent repeats are prefixed with “at least”.
-            Include `Timeline.rest_of_groups` in `rows` to get exact counts for the other groups.
+        has_older: Whether the timeline has rows older than `rows`. If so, the oldest groups may be incomplete, and
+            their counts read “at least 3 times”. Groups of errors, unrecognized messages and snapshots never get this
+            prefix, so complete them by adding `Timeline.rest_of_groups` to `rows`.
 
     Returns:
         The groups, newest first. Every row is in exactly one group.

@@ -40,7 +40,7 @@ NO_DATA_TYPES: Final = frozenset({"no_data", "monitor_suspended"})
 DISCONNECTED_TYPES: Final = frozenset({"connection_lost", "connection_failed"})
 _RISE: Final = "latency_rise"
 _PERCENTILE_WINDOW_NS: Final = 15 * NS
-"""Approximate time for a server's latency percentiles, which cover recent requests, to recover after a fault."""
+"""Approximate time for which latency percentiles stay high after a fault, because they include recent requests."""
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 _WRITES: Final = {
     Writes.WORKING: "Writes worked.",
@@ -72,8 +72,8 @@ def historical_health(
     Args:
         state: The recorded state at `at_ns`. Supplies roles and write status unless a row contradicts it.
         at_ns: The time to evaluate.
-        periods: The result of `Timeline.periods`.
-        latest: The newest state, whose bounded leader history tells when each leader was last seen.
+        periods: The rows for faults, outages and data gaps, from `Timeline.periods`.
+        latest: The newest state. Its history of recent leaders is used to check who was leader at `at_ns`.
     """
     recorded = assess(state, at_ns)
     rows = [row for row in periods if row.covers(at_ns)]
@@ -269,10 +269,12 @@ def _recently_ended_faults(periods: Sequence[Row], at_ns: int) -> list[Fault]:
 
 
 def health_caveats(rows: Iterable[Row], within: EventFilter | None = None) -> list[str]:
-    """Return caveats for a period without incidents: headlines about data gaps, disconnections and latency spikes.
+    """Return reasons why a period without incidents may not have been healthy.
+
+    Each is a short message about data gaps, disconnections or latency spikes, such as "No data for 5 min".
 
     Args:
-        rows: The result of `Timeline.periods`, or a superset of it.
+        rows: The timeline rows to examine, which must include all of `Timeline.periods`.
         within: A filter that limits the time range. Its other conditions are ignored.
     """
     within = within or EventFilter()

@@ -118,12 +118,11 @@ def describe_incident(
     """Build the description of an incident. This is cheap and performs no I/O.
 
     Args:
-        incident: The body of any of the incident's events, preferably the last. If `state` has a later version, that
-            version is used.
+        incident: The incident, preferably from its latest event. If `state` has a newer version, that is used instead.
         state: The current state, or any state that contains the member addresses.
         zone: The time zone for formatting times.
         last_ns: When the incident was last observed (`IncidentRow.last_ns`). Only needed if its end was not recorded.
-        elections: The result of `Timeline.elections`. Elections during the incident become marks.
+        elections: Election rows from `Timeline.elections`. Those during the incident are listed among its key moments.
     """
     incident = _latest_version(incident, state)
     is_open = any(incident is open_incident for open_incident in state.open_incidents)
@@ -186,8 +185,8 @@ def _latest_version(incident: Incident, state: ClusterState) -> Incident:
 def _has_own_duration(incident: Incident, parts: Sequence[Part]) -> bool:
     """Return whether to show a duration after the title.
 
-    It is omitted for an outage, whose duration is in the impact section, and for multiple faults, whose durations are
-    in the timeline.
+    The duration is omitted if it appears elsewhere. The impact section gives an outage's duration, and the timeline
+    gives each fault's duration if there are several.
     """
     is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
     return len(parts) <= 1 and not (is_outage or incident.is_countdown)
@@ -299,8 +298,8 @@ def _marks(record: IncidentRow, elections: Iterable[Row], zone: Zone) -> tuple[T
 def _graphs(incident: Incident, parts: Sequence[Part], state: ClusterState) -> tuple[str, ...]:
     """Return the keys of the graphs to show for an incident.
 
-    For each rule involved, these are the graphs that its clues refer to, or all of the rule's graphs if there are no
-    such clues. The commit rate graph is always added last.
+    Each rule that detected a fault has a list of graphs. If the incident's evidence refers to some of them, only those
+    are shown. Otherwise, all of them are. The commit rate graph is always added last.
     """
     keys: list[str] = []
     for rule in (RULES[part[0].cause] for part in parts):

@@ -85,7 +85,7 @@ class Row(Struct, frozen=True, kw_only=True):
         subject: The main part of the message.
         rest: The secondary part of the message. May be empty.
         duration: The formatted duration, such as `4 min 2 s`, `> 20 s` or `0.9 to 1.3 s`. May be empty.
-        duration_ns: The minimum duration, or None for a point in time.
+        duration_ns: The duration (a lower bound if it is uncertain), or None for a point in time.
         is_lasting: Whether the period is ongoing.
         is_new_leader: Whether the node became leader.
         is_step_down: Whether the node gave up its leadership or candidacy.
@@ -100,7 +100,8 @@ class Row(Struct, frozen=True, kw_only=True):
         fault: The fault of a `fault` row.
         outage: The outage of an `outage` or `pause` row.
         note: The note of a `note` row.
-        repeats: Later occurrences packed into this row if `Query.is_bundled` is set. Expand them with `unbundled`.
+        repeats: The packed times and event numbers of later repeats that were collapsed into this row (see
+            `Query.is_bundled`). Expand them with `unbundled`.
     """
 
     key: str
@@ -191,7 +192,7 @@ class Row(Struct, frozen=True, kw_only=True):
             event_filter: The filter to apply.
             matcher: The `TextMatcher` for `event_filter`.
             event: The row's event, whose summary and raw message are searched too, or None to search only the row.
-            ending: The `end_label` label displayed with the row, which is also searched.
+            ending: Extra text to search: the label of the row's end time, such as "Back at".
 
         Raises:
             PatternError: The regular expression takes too long.
@@ -232,7 +233,8 @@ class Query(Struct, frozen=True):
     Attributes:
         kinds: The row kinds to list, or empty for the default (see `listed_kinds`).
         filter: Additional conditions. A row with a duration matches any time range that it overlaps.
-        is_bundled: Whether to collapse bursts of identical errors to two rows per five minutes. See `Row.repeats`.
+        is_bundled: Whether to collapse bursts of identical errors. Only the first and last in each five-minute interval
+            get a row, and the rest are stored in `Row.repeats`.
         keys: The `Row.key` values to restrict the result to, or None for no restriction.
     """
 
@@ -251,7 +253,10 @@ class Query(Struct, frozen=True):
         return self.keys is None or row.key in self.keys
 
     def restricted_to(self, rows: Sequence[Row]) -> "Query":
-        """Return a query for a non-empty subset of this query's rows, with the time range that they span."""
+        """Return a copy of this query that selects only `rows`, which must be a non-empty subset of its results.
+
+        The time range is narrowed to those rows.
+        """
         since_ns = min(row.at_ns for row in rows)
         last_ns = max(row.end_ns or row.until_ns for row in rows)
         until_ns = None if any(row.is_lasting for row in rows) else last_ns + 1

@@ -37,9 +37,9 @@ class LiveUpdate:
     Attributes:
         events: New and updated events, as `(number, event)` pairs.
         start: The number of the first event in this monitoring run.
-        complete_from: The start of the range `[complete_from, end)` in which `events` has no gaps.
+        complete_from: Every event from this number up to `end` is in `events`. Earlier events may be missing.
         end: The next event number.
-        is_new_log: Whether the event numbers are unrelated to earlier updates.
+        is_new_log: Whether this is the first update from this event log, so earlier event numbers no longer apply.
         state: The current cluster state.
         now_ns: The time of the update.
     """
@@ -327,7 +327,10 @@ class Timeline:
         return sorted((row for row in self._unindexed_rows if row.incident is not None), key=attrgetter("position"))
 
     def lacks_events(self) -> bool:
-        """Return whether the file was never analyzed, in which case an empty timeline is not meaningful."""
+        """Return whether the file's observations were never processed into events.
+
+        If so, an empty timeline does not mean that nothing happened.
+        """
         return self._live is None and self._reader is not None and self._reader.lacks_events()
 
     def periods(self) -> list[Row]:
@@ -355,7 +358,10 @@ class Timeline:
     def _rows(
         self, query: Query, edge: Position | None, *, is_backwards: bool, like: Sequence[int] | None = None
     ) -> Iterator[Row]:
-        """Iterate over the rows beyond `edge`. If given, `like` limits them to repeats of those event numbers."""
+        """Iterate over the matching rows after the position `edge`, or before it if `is_backwards`.
+
+        If `like` lists event numbers, only repeats of those events are included.
+        """
         part = query.filter
         if edge is not None and is_backwards:
             until_ns = LAST if part.until_ns is None else part.until_ns

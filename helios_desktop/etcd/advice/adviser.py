@@ -22,7 +22,7 @@ _URLS: Final[dict[str, str]] = {
     Procedure.REPLACE_MEMBER: procedures.REPLACE_MEMBER,
 }
 _METRICS_DUE_NS: Final = 8 * NS
-"""Time after which metrics are considered missing. By then, the session has tried all the usual ports."""
+"""Grace period before a member's metrics are reported as missing, long enough to try all the usual ports."""
 
 
 class EtcdAdviser(Adviser):

@@ -17,7 +17,10 @@ QUERIES: Final[dict[str, str]] = {
 
 
 def build_command(template: str, state: ClusterState, nodes: Sequence[str], period: str) -> str:
-    """Fill in a `Step.command` template for the first of `nodes`, wrapping `ON_HOST` commands in ssh."""
+    """Build a shell command from a `Step.command` template, targeting the first of `nodes`.
+
+    A template that starts with `ON_HOST` must run on the member's machine, so the command is wrapped in `ssh`.
+    """
     template = QUERIES.get(template, template)
     node = nodes[0] if nodes else ""
     server = _best_server(state, nodes)

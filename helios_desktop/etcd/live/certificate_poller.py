@@ -11,7 +11,7 @@ from helios_protocol.timestamps import NS
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
 RETRY_CERTIFICATE_NS: Final = 60 * NS
 EXPIRED_CERTIFICATE_PERIOD_NS: Final = 4 * NS
-"""Check interval after a certificate has expired. This is critical, so a renewal must be detected quickly."""
+"""Check interval for an expired certificate. It is short, so that this critical fault clears soon after renewal."""
 
 _log = logging.getLogger(__name__)
 
@@ -26,7 +26,7 @@ class CertificatePoller:
         self._due_ns = 0
 
     def make_due(self) -> None:
-        """Force a check on the next call, since a new connection may present a different certificate."""
+        """Make the next `read_if_due` call check the certificate, which may have changed after a reconnect."""
         self._due_ns = 0
 
     async def read_if_due(self, connector: Connector) -> str:

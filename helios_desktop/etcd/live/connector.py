@@ -32,7 +32,10 @@ from helios_system.timeouts import lag_tolerant_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0
-"""Age after which a stream is assumed to have completed its handshake, ruling out TLS as the reason it closed."""
+"""Maximum connection age at which a close is investigated as a possible TLS problem.
+
+An older connection is assumed to have completed its handshake.
+"""
 TLS_PAUSE_S: Final = 5.0
 """Time for which a TLS failure is cached instead of retried, because etcd logs every failed handshake.
 
@@ -46,7 +49,8 @@ class PortConnection:
 
     Attributes:
         may_carry_secrets: Whether the stream is encrypted or local, or the user has allowed plain text.
-        explain: Takes the argument of `connection_lost`, and diagnoses why the stream ended. May take a few seconds.
+        explain: Async callback that diagnoses why the connection closed, given the exception (or None) that asyncio
+            passed to `connection_lost`. May take a few seconds.
     """
 
     may_carry_secrets: bool
@@ -165,8 +169,8 @@ class Connector:
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return a member's usable client addresses.
 
-        They must match this connection's use of TLS, so a member cannot downgrade it. Unix sockets are only accepted
-        for local members.
+        An address must use TLS exactly if this connection does, which prevents a downgrade to plaintext. Unix sockets
+        are only accepted for local members.
         """
         peers = _addresses(member.peer_urls)
         is_local = self._address.is_loopback and bool(peers) and all(peer.is_loopback for peer in peers)
@@ -195,10 +199,10 @@ def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bo
 
 
 def is_forwarded(address: Address, member: Member) -> bool:
-    """Return whether an address at which a member has responded is a tunnel or a forwarded port.
+    """Return whether `address`, at which `member` responded, is a tunnel or a forwarded port.
 
-    This is the case if the member advertises only other ports, or if it is a loopback address and the member runs
-    elsewhere.
+    There are two signs of forwarding: the member does not advertise the address's port, or the address is a loopback
+    address although the member runs on another machine.
     """
     clients = _addresses(member.client_urls)
     if address.is_socket or not clients:

@@ -16,7 +16,8 @@ _VALUE: Final = re.compile(r"[\w .:/@=+\[\]-]{1,500}")
 _CLEAN_ENVIRONMENT: Final = 'env -i PATH="$PATH"'
 """Command prefix that clears the environment.
 
-The user's ETCDCTL_ variables may refer to another cluster, and etcdctl rejects options that are set both ways.
+The user's ETCDCTL_ variables may refer to another cluster, and etcdctl rejects an option that is set by both a flag and
+a variable.
 """
 
 
@@ -46,7 +47,8 @@ def with_user(access: ToolAccess, user: str) -> ToolAccess:
 def command_placeholders(capabilities: Capabilities, period: str) -> dict[str, str]:
     """Return shell-quoted placeholder values for suggested commands.
 
-    `capabilities` is untrusted, so `etcdctl` is omitted if an option has an unusual value or there is no endpoint.
+    The etcdctl options come from `capabilities`, which is untrusted. The result has no `etcdctl` entry if an option
+    fails validation or the endpoint is missing.
     """
     access = capabilities.tool or ToolAccess()
     programs = log_placeholders(access.options.get("cacert", ""), period)

@@ -16,26 +16,37 @@ from helios_protocol.timestamps import NS, EpochNs
 
 _BEAT_NS: Final = 5 * NS // 3
 _BEAT_BYTES: Final = {"3.5": 60, "3.6": 40}
-"""Link heartbeat size by etcd version. It is an etcd internal, so links are only counted for measured versions."""
+"""Size of one link heartbeat in bytes, by etcd version.
+
+The sizes are internal to etcd and were measured. Links are not counted for other versions.
+"""
 _JITTER_NS: Final = 3 * NS // 10
 _MAX_INTERVAL_NS: Final = 5 * NS
-"""Maximum scrape interval that still reflects the current state. Extended if the polling period is longer."""
+"""Maximum time between two scrapes for their heartbeat traffic to be used in counting links.
+
+A longer interval would not reflect the links' current state. `with_interval` raises the limit if polling is slow.
+"""
 _KEPT_INTERVALS: Final = 6
 _SUCCESSIVE_NS: Final = range(20 * NS, 70 * NS)
-"""Range of intervals at which two round-trip times count as consecutive.
+"""Expected time between two consecutive updates of a peer's round-trip time.
 
-They are published every 30 s by two probers, whose results may land in different scrapes.
+etcd has two probers that each publish every 30 s. A value that arrives sooner than this range is ignored, since it may
+be the other prober's result for the same round.
 """
 _FIRST_SHARE: Final = 1 / 16
-"""Smallest fraction of the true round-trip time that the first published value may show.
+"""Worst-case ratio of etcd's first published round-trip time to the true value.
 
-The moving average starts at 0 and each probe adds an eighth, but one of the two probers may not have run yet.
+etcd publishes a moving average that starts at 0, and reaches 1/8 of the true value after one probe. If only one of
+etcd's two probers has run, that is halved to 1/16.
 """
 _ROUNDING_MS: Final = 0.002
 
 
 class LinkBytes(Struct, frozen=True, gc=False):
-    """Link heartbeat bytes received between two scrapes, which cover at least `since_ns` to `until_ns`."""
+    """Number of link heartbeat bytes received between two scrapes.
+
+    The first scrape was no later than `since_ns`, and the second no earlier than `until_ns`.
+    """
 
     since_ns: EpochNs
     until_ns: EpochNs
@@ -45,17 +56,19 @@ class LinkBytes(Struct, frozen=True, gc=False):
 def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes, period_ns: int = 0) -> tuple[LinkBytes, ...]:
     """Return the most recent scrape intervals with `new` appended.
 
-    The result is empty if `new` is too long to reflect the current state of the links. `period_ns` is the scrape
-    period, which raises that limit when polling is slow.
+    If `new` is too long to reflect the links' current state, all intervals are discarded. The limit is
+    `_MAX_INTERVAL_NS`, or the scrape period `period_ns` plus one second if that is longer.
     """
     is_recent = new.until_ns - new.since_ns <= max(_MAX_INTERVAL_NS, period_ns + NS)
     return (*intervals[1 - _KEPT_INTERVALS :], new) if is_recent else ()
 
 
 def count_links(intervals: Sequence[LinkBytes], version: str, peers: int) -> tuple[int, int] | tuple[None, None]:
-    """Return an upper bound on the number of continuously working links, and the start of the period it covers.
+    """Estimate the number of working peer links from the heartbeat bytes received.
 
-    Both values are None if unknown.
+    Returns:
+        `(count, since_ns)`, meaning that at most `count` links have worked continuously since `since_ns`. Both are None
+        if there are no peers, there is too little data, or the version's heartbeat size is unknown.
     """
     size = _beat_bytes(version)
     if not size or not peers:

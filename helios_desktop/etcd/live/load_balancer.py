@@ -24,11 +24,17 @@ from helios_protocol.messages import MAX_MEMBERS
 
 _SAMPLES: Final = 5
 _MAX_CALLS: Final = 60
-"""Maximum attempts per read. With random routing to five members, all attempts miss about once a week."""
+"""Maximum number of calls that one read makes to reach the requested member.
+
+If calls are routed randomly among five members, a read exhausts this limit by chance about once a week.
+"""
 _HEDGE_DELAY_S: Final = 0.1
 """Time to wait for a call before starting the next, in case it was routed to a frozen member."""
 _JITTER_S: Final = 0.002
-"""Maximum random delay before a call. Sessions in lockstep could otherwise keep reaching each other's members."""
+"""Maximum random delay before a call.
+
+Without it, sessions could always call in the same order, and keep being routed to the same wrong members.
+"""
 _STICKY_CALLS: Final = 6
 """Number of consecutive responses from one member after which the connection is assumed to be pinned to it."""
 _PATH: Final = re.compile("/([0-9a-f]{1,16})")
@@ -48,7 +54,7 @@ def member_behind(address: Address) -> str:
 def synthesize_member_list(status: StatusResponse, seen: Iterable[str]) -> str:
     """Synthesize a member list from the leader and the members seen so far, for a proxy that only lists itself.
 
-    `etcd grpc-proxy` behaves this way unless it is started with `--advertise-client-url ""`.
+    `etcd grpc-proxy` lists itself as the only member unless it is started with `--advertise-client-url ""`.
     """
     member_ids = sorted({*seen, status.header.member_id, status.leader} - {"0"})[:MAX_MEMBERS]
     members = [{"ID": member_id, "name": hexadecimal(member_id)} for member_id in member_ids]

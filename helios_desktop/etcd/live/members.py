@@ -30,9 +30,10 @@ RETRY_S: Final = 30.0
 _MAX_ADDRESSES: Final = 4
 """Maximum number of addresses to try per member."""
 FOLLOWER_LIST_POLLS: Final = 4
-"""Number of status polls between member list refreshes on a follower that appears to have applied only writes.
+"""Number of status polls after which a follower's member list is refreshed even if only writes were detected.
 
-etcd does not read the revision and the index atomically, so a write can mask a membership change.
+`may_list_differ` detects membership changes by comparing the revision with the applied index. etcd does not read the
+two atomically, so a concurrent write can hide a change.
 """
 
 _log = logging.getLogger(__name__)
@@ -42,7 +43,7 @@ class MemberFinder:
     """Address discovery for the members listed by one server. All IDs are decimal etcd member IDs.
 
     Attributes:
-        seen: The members that have responded at the server's address, if it may be a load balancer.
+        seen: IDs of the members that have responded at the server's address. More than one indicates a load balancer.
     """
 
     def __init__(self, endpoint: Endpoint, connector: Connector, may_try: Callable[[], bool]) -> None:
@@ -74,8 +75,8 @@ class MemberFinder:
         """Return the address at which to monitor each member, by member ID.
 
         Once any member has responded at an advertised address, the other members' advertised addresses are assumed to
-        work too. Until then, members are addressed through the load balancer if `is_balancer`, and otherwise the result
-        is empty.
+        work too. If none has responded, the result contains addresses that go through the load balancer, or is empty if
+        `is_balancer` is false.
         """
         if listed.members != self._listed:
             self._listed = listed.members
@@ -158,8 +159,9 @@ class MemberFinder:
 def may_list_differ(before: StatusResponse | None, status: StatusResponse, polls: int) -> bool:
     """Return whether the member list may have changed since the status `before`, which was `polls` polls ago.
 
-    A membership change adds a Raft log entry without increasing the revision, so it shows as a difference between the
-    number of applied entries and the number of writes.
+    A write increases both the applied index and the revision, but a membership change increases only the index. The
+    list may therefore have changed if the two grew by different amounts. This test can miss a change, so any new entry
+    counts on a member that is not a follower, or after `FOLLOWER_LIST_POLLS` polls.
     """
     if before is None:
         return True

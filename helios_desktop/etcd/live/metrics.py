@@ -20,8 +20,9 @@ class _Histogram(NamedTuple):
 
     Attributes:
         recommended_ms: The p99 limit recommended by the etcd docs (FAQ, "apply entries took too long").
-        slow_ms: The threshold for a slow write, a bucket boundary at about ten times the recommendation. After 0.1 s
-            the leader should have sent a heartbeat, and at 0.25 s etcd's own alert rules warn.
+        slow_ms: The latency above which a write counts as slow: a bucket boundary near ten times `recommended_ms`. For
+            WAL fsyncs, this is just above the leader's heartbeat interval (100 ms). For backend commits, it is just
+            above etcd's own alert threshold (250 ms).
     """
 
     name: str
@@ -34,7 +35,7 @@ class _Field(NamedTuple):
     """A metric that maps directly to a `Measurement` field. Missing and out-of-range values are ignored.
 
     Attributes:
-        digits: The number of significant digits to keep, since noise increases the size of recordings.
+        digits: The number of significant digits to keep. Rounding makes recordings smaller.
     """
 
     field: str
@@ -124,7 +125,10 @@ _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
 MAX_LINES: Final = 100_000
 """Maximum number of lines in a `/metrics` response. A typical response has 2,000."""
 _MAX_USED: Final = 1_000
-"""Maximum number of matching series. A member has about 70, plus five for each peer it has ever had."""
+"""Maximum number of series to extract from one response.
+
+A member has about 70 relevant series, plus five for each peer it has ever had.
+"""
 _CLOCK_TOLERANCE_S: Final = 2.0
 _LAST_LIMIT_S: Final = 8.192
 

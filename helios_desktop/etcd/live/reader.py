@@ -63,7 +63,10 @@ CAPABILITIES: Final = Capabilities(
     ),
 )
 _KEPT_DATA_HASHES: Final = 16
-"""Number of data hashes to keep, so that a confirmed mismatch outlasts later inconclusive comparisons."""
+"""Number of recent data hashes to keep per member.
+
+Several are kept, so that a few inconclusive comparisons do not evict the hashes that confirmed a mismatch.
+"""
 _UPTIME_TOLERANCE_NS: Final = 3 * NS
 """Tolerance for jitter in the computed start time. The member's clock only has one-second resolution."""
 
@@ -379,7 +382,10 @@ def _with_contacts(memory: EtcdReaderState, scrape: Scrape, since_ns: int, at_ns
 
 
 def _expected_contacts(memory: EtcdReaderState) -> Mapping[str, Contact]:
-    """Return only the leader-follower contacts, by peer name, since followers do not exchange messages."""
+    """Return the link status of the peers that this member should hear from, by peer name.
+
+    Only links between the leader and a follower count, because followers do not message each other.
+    """
     names = memory.listed.names()
     contacts = {}
     for peer_id, contact in memory.contacts.items():

@@ -26,9 +26,15 @@ MEMBER_LIST: Final = "POST /v3/cluster/member/list"
 METRICS: Final = "GET /metrics"
 DATA_HASH: Final = "POST /v3/maintenance/hashkv"
 CERTIFICATE: Final = "TLS certificate"
-"""Observation source for a certificate's expiry (in epoch seconds), as read from a TLS handshake."""
+"""`Observation.source` value for a certificate's expiry time.
+
+The time is read from the TLS handshake, and is given in seconds since the epoch.
+"""
 POLL_RATE: Final = "Polling pace"
-"""Observation source for a poll rate change. The payload is a `ConnectionChange` in which only `slowdown` is new."""
+"""`Observation.source` value for a change of poll rate.
+
+The payload is a `ConnectionChange` that repeats the current phase and contains the new `slowdown` factor.
+"""
 STATUS_PERIOD_NS: Final = NS
 METRICS_PERIOD_NS: Final = 2 * NS
 _ALARM: Final = re.compile(r"(?:memberID:\s*(\d{1,20})\s+)?alarm:\s*(\w{1,100})", re.ASCII)
@@ -64,7 +70,10 @@ class Member(Struct, frozen=True, gc=False):
 
     @property
     def is_started(self) -> bool:
-        """Whether the member has ever started. The name alone cannot tell, since it stays empty with `--name ""`."""
+        """Whether the member has ever started, which is when it publishes its name and client URLs.
+
+        The URLs are checked too, because a member started with `--name ""` never has a name.
+        """
         return bool(self.name or self.client_urls)
 
     @property
@@ -84,7 +93,12 @@ class Member(Struct, frozen=True, gc=False):
 
 
 class MemberList(Struct, frozen=True, gc=False):
-    """The response to `MEMBER_LIST`. If `is_partial` is set, the list was synthesized by `synthesize_member_list`."""
+    """The response to `MEMBER_LIST`.
+
+    Attributes:
+        is_partial: Whether members may be missing. Behind a proxy that lists only itself, `synthesize_member_list`
+            builds the list from the members seen so far.
+    """
 
     header: ResponseHeader = ResponseHeader()
     members: Annotated[tuple[Member, ...], Meta(max_length=MAX_MEMBERS)] = ()
@@ -111,9 +125,10 @@ class MemberList(Struct, frozen=True, gc=False):
         return names
 
     def identified(self, before: "MemberList") -> "MemberList":
-        """Return a copy with each member's `node_id` set, reusing the one from `before` if its name is unchanged.
+        """Return a copy of the list in which every member has a `node_id`.
 
-        This keeps a leader's identity stable when another member with the same name is added or removed.
+        A member keeps its `node_id` from the previous list, `before`, unless it was renamed. Otherwise, adding or
+        removing a member with the same name as the leader would change the leader's `node_id`.
         """
         old_ids = {(member.id, member.name): member.node_id for member in before.members if member.node_id}
         kept_ids = {member.id: node for member in self.members if (node := old_ids.get((member.id, member.name)))}

@@ -66,9 +66,9 @@ PROBE_AFTER_S: Final = 1.0
 """Time after which a pending status request triggers a concurrent TCP probe."""
 PROBE_TIMEOUT_S: Final = 1.5
 SLOW_MS: Final = 100.0
-"""Threshold for a slow status request, on top of twice the TCP handshake time.
+"""Time that a status request may take, in addition to network latency, before it counts as slow.
 
-A slow request causes the handshake time to be measured again.
+Network latency is estimated as twice the TCP handshake time, which is measured again after a slow request.
 """
 MEASURE_PERIOD_NS: Final = 10 * NS
 """Minimum interval between network latency measurements, because etcd logs every incomplete TLS handshake."""
@@ -111,7 +111,10 @@ class EtcdSession:
         self._on_observation = options.on_observation
         self._options = options
         self._earlier = options.earlier
-        """The member previously at this address, or None once the server is confirmed to be in the same cluster."""
+        """Identity of the member last seen at this address, used to detect that another cluster has taken it over.
+
+        Reset to None once the server reports the expected cluster ID.
+        """
 
         self._now_ns = options.now_ns
         self._poll_rate = options.poll_rate
@@ -132,7 +135,10 @@ class EtcdSession:
         self._members = MemberList()
         self._members_text: str | None = None
         self._listed_at: StatusResponse | None = None
-        """The last status before `_members` was fetched, or None if the list can change without a log entry."""
+        """The status when `_members` was fetched. Later statuses are compared with it to detect a stale list.
+
+        None if that comparison is not valid, because the list can change without a Raft log entry.
+        """
         self._unlisted_polls = 0
 
         self._metrics: Metrics | None = None
@@ -149,9 +155,10 @@ class EtcdSession:
         self._link: _Link | None = None
 
         self._is_settled = asyncio.Event()
-        """Trigger for member discovery.
+        """Event that wakes up member discovery after each status response.
 
-        Set after every status except a connection's first, since other configured servers may turn out to be members.
+        A connection's first response does not set it. This gives the other configured servers time to identify
+        themselves as members.
         """
         self._is_stopping = False
         self._was_closed = asyncio.Event()
@@ -228,10 +235,10 @@ class EtcdSession:
         return self._phase not in (Phase.CLOSED, Phase.REJECTED)
 
     def _schedule_poll(self, period_ns: int, offset_ns: int = 0) -> float:
-        """Return the number of seconds until the next poll.
+        """Report any change of poll rate, and return the number of seconds until the next poll.
 
-        Any poll rate change is announced first, so that the poll is not considered overdue. All members are polled at
-        the same time, so that their indices are comparable.
+        Without the report, a longer interval would look like an overdue response. Polls are aligned across members, so
+        that their log indices can be compared.
         """
         if self._slowdown != self._poll_rate.reported_slowdown:
             self._slowdown = self._poll_rate.reported_slowdown

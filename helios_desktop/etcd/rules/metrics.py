@@ -9,9 +9,15 @@ from helios_desktop.core.model.member_report import Alarm, Measurement, MemberRe
 from helios_protocol.timestamps import NS
 
 MIN_STALL_NS: Final = 7 * NS // 2
-"""Minimum duration of a stall. Chosen as two scrape intervals, with a margin for jitter."""
+"""Minimum time that a member must be inactive to count as stalled.
+
+The value is two 2 s scrape intervals, minus 0.5 s to allow for jitter.
+"""
 PROMPT_MS: Final = 1_000
-"""Response delay beyond which a process may have been paused, which would explain any inactivity."""
+"""Response delay from which a measurement is ignored when looking for a hung disk or blocked traffic.
+
+After such a delay, the member may have been inactive only because its whole process was paused.
+"""
 NEARLY_FULL: Final = 0.8
 """Fraction of the quota at which a database counts as nearly full.
 
@@ -60,10 +66,10 @@ def stalled_measurements(context: RuleContext, report: MemberReport) -> list[Mea
 
 
 def blocked_sending(context: RuleContext, node: str, report: MemberReport) -> list[Measurement]:
-    """Return the trailing measurements in which a member's outgoing traffic was blocked.
+    """Return the latest consecutive measurements in which a member's outgoing traffic was blocked.
 
-    This requires that it sent nothing and that every peer is missing more links than it is. If only its disk were hung,
-    its link heartbeats would still arrive.
+    A member with a hung disk also sends no Raft messages, but its peers still receive its link heartbeats. To rule that
+    out, every peer must report more missing links than this member does.
     """
     missing = [context.evidence.missing_links(peer) for peer, _report in measured_members(context) if peer != node]
     if report.measurements[-1].links is None or min(missing, default=0) <= context.evidence.missing_links(node):

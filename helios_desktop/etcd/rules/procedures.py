@@ -1,4 +1,7 @@
-"""Links to etcd's maintenance procedures, used in advice because suggested commands must be read-only."""
+"""Links to etcd's maintenance documentation.
+
+Advice only suggests read-only commands, so it links to these pages for steps that modify the cluster.
+"""
 
 from typing import Final
 

@@ -20,7 +20,8 @@ class SteadyGrowth(NamedTuple):
 def steady_growth(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> SteadyGrowth | None:
     """Return the growth over the last `span_ns`, or None if it is not steady or the samples do not cover that time.
 
-    Growth is steady if both the minimum and the maximum increase from each third of the period to the next.
+    The period is split into three equal parts. Growth is steady if each part has a higher minimum and a higher maximum
+    than the part before it.
     """
     if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
         return None

@@ -62,9 +62,9 @@ class Alerting(QObject):
     """
 
     notified = Signal(object)
-    """Emitted with a `ClusterAlert` to notify the user about.
+    """Emitted with a `ClusterAlert` when the user should be notified.
 
-    Suppressed during quiet hours. While the cluster is muted, only resolutions are emitted.
+    It is not emitted during quiet hours. For a muted cluster, it is emitted only when an alert is resolved.
     """
     closed = Signal(object)
     """Emitted with an `OpenCluster` when it is closed and its alerts are discarded."""
@@ -172,7 +172,7 @@ class _Cluster:
         return ClusterAlert(self.opened, alert, self._events.get(alert.number), alert.number in self.seen)
 
     def find_events(self) -> None:
-        """Look up the events for new alerts, and prune the entries for removed alerts."""
+        """Cache the timeline event number of each new alert, and discard the state of alerts that were removed."""
         alerts = self.alerting.all
         monitor = self.opened.monitor
         for alert in alerts:

@@ -107,7 +107,10 @@ class AlertController:
 
 
 def _find_service(opened: Callable[[object], None]) -> "NotificationService | None":
-    """Return the notification service of the Linux desktop, or None on other systems, where Qt shows notifications."""
+    """Return the D-Bus notification client on Linux, or None on other systems, which use Qt's notifications.
+
+    `opened` is called with a notification's key when the user clicks it.
+    """
     if not IS_LINUX:
         return None
     from helios_desktop.qt.alerts.notification_service import NotificationService  # noqa: PLC0415 - only on Linux

@@ -94,7 +94,10 @@ class ClusterManager:
         )
 
     def _save_topics(self, monitor: Monitor) -> None:
-        """Persist a saved cluster's subscriptions. On failure, they still apply until the cluster is closed."""
+        """Store the monitor's topic subscriptions in its saved cluster.
+
+        If saving fails, the subscriptions remain in effect until the cluster is closed.
+        """
         with suppress(SavedClusterError):
             if (saved := self.saved_clusters.by_id(monitor.config.saved_id)) is not None:
                 self.saved_clusters.save(structs.replace(saved, topics=monitor.topics))

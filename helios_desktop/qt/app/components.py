@@ -37,8 +37,8 @@ class AppComponents:
 
     Args:
         app: The Qt application.
-        instance: Receives requests from later launches. None for a screenshot, which keeps its settings, layout and
-            journals in `scratch`, and starts no alert delivery.
+        instance: The socket that receives requests when the app is launched again. Pass None for screenshot mode, in
+            which no alerts are delivered, and settings, layout and journals are stored in `scratch`.
         scratch: A temporary folder, which the caller removes after `shut_down`.
         demo: Options for the demo cluster.
         theme: "dark" or "light", or None for the configured theme.
@@ -84,7 +84,11 @@ class AppComponents:
         asyncio.get_running_loop().set_exception_handler(self.errors.handle_loop_error)
 
     def start_services(self) -> None:
-        """Start watching the settings, delivering alerts, serving later launches and deleting expired history."""
+        """Start the background services.
+
+        They watch the settings file, deliver alerts, delete expired history, and handle the requests that are forwarded
+        when the app is launched again.
+        """
         manager = self._manager
         self.host.settings.watch(manager.saved_clusters.path)
         if self._instance is not None:
@@ -93,7 +97,11 @@ class AppComponents:
             self._tasks.start(manager.apply_retention(), "retention")
 
     def start_session(self, request: OpenRequest) -> None:
-        """Keep the session file up to date. If `request` is empty and the settings allow it, restore the session."""
+        """Start saving the list of open clusters to the session file whenever it changes.
+
+        The previous session's clusters are reopened if the `window.reopen` setting is on and `request` names no
+        cluster, recording or link.
+        """
         has_request = request.recording or request.source.is_given or request.link
         restores = self.host.settings.current.window.reopen and not has_request
         self._session_tasks.start(self._session.run(self.host.window.show_error, restores=restores), "session")

@@ -42,10 +42,10 @@ async def open_forwarded_request(request: OpenRequest, manager: ClusterManager, 
 
 
 async def _open_forwarded_cluster(source: SourceOptions, manager: ClusterManager, host: WindowHost) -> None:
-    """Show the cluster requested by a second launch.
+    """Show the cluster requested by a second launch, opening it if necessary.
 
-    An open cluster keeps its settings, even during an outage, unless the request has explicit options and the cluster
-    has no working connection.
+    If the cluster is already being monitored, options such as `--user` are applied only if it has no working
+    connection. A request without options just switches to the cluster, even during an outage.
     """
     # The user is not at this process's terminal, so prompt for credentials and approvals in the GUI.
     try:

@@ -29,15 +29,15 @@ SUCCESS_AFTER_S: Final = 10.0
 """Time that the app must run without crashing before a session restore counts as successful."""
 MAX_ATTEMPTS: Final = 2
 FIRST_CLUSTER_S: Final = 1.0
-"""Head start given to the last displayed cluster before the others are opened."""
+"""Maximum time to wait for the last displayed cluster to open before restoring the other clusters."""
 
 
 class LastCluster(Struct, frozen=True, omit_defaults=True):
     """A cluster entry in the session file.
 
     Attributes:
-        saved_cluster: The connection settings, or None for the demo. If they have an ID, the current settings saved
-            under that ID are used instead.
+        saved_cluster: The connection settings, or None for the demo. A cluster with an ID is restored from the saved
+            cluster store, which has its latest settings.
         is_shown: Whether this was the last displayed cluster.
     """
 
@@ -50,7 +50,8 @@ class LastSession(Struct, frozen=True, omit_defaults=True):
 
     Attributes:
         clusters: The clusters that were open, in order.
-        attempts: The number of launches that tried to restore this session and may have crashed.
+        attempts: Counter that detects a crash loop. It is incremented before each restore, and reset on a clean exit or
+            after `SUCCESS_AFTER_S` without a crash.
     """
 
     clusters: tuple[LastCluster, ...] = ()

@@ -80,8 +80,9 @@ class SingleInstance:
     def forward(self, request: OpenRequest) -> bool:
         """Send `request` to the running instance of the app, and return whether that instance accepted it.
 
-        Blocks for up to 2 s while connecting. If no instance is running, start listening and return False; the caller
-        should then call `serve`. A failure to listen is only logged.
+        Blocks for up to 2 s while connecting. If no instance is running, this process starts listening on the socket
+        itself and returns False. The caller should then call `serve`. An error while opening the socket is logged, not
+        raised.
         """
         for _attempt in range(2):
             socket = QLocalSocket()

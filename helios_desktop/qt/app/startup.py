@@ -55,13 +55,16 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
     """Open the window, wait until it is closed, and return the exit code.
 
     Args:
-        start: The startup options. If the app is already running, it handles the request and the exit code is 0.
+        start: The startup options. If another instance is running, `start.request` is forwarded to that instance, and 0
+            is returned.
         opened: Called with the new window before it is shown.
 
     Raises:
         ScreenshotError: The screenshot cannot be written, or an internal error occurred while taking it.
-        RecordingError: The recording cannot be opened. Without a terminal, the window shows this instead.
-        ResolveError: The cluster cannot be resolved. Without a terminal, raised only for invalid options.
+        RecordingError: The recording cannot be opened. If the app was not started from a terminal, the error is shown
+            in the window instead.
+        ResolveError: The cluster cannot be resolved. If the app was not started from a terminal, errors other than
+            `InvalidOptionError` are shown in the window instead.
     """
     request = start.request
     screenshot = start.screenshot
@@ -138,7 +141,8 @@ async def _resolve_cluster(start: StartOptions, host: WindowHost) -> ClusterConf
 def _handle_start_errors(start: StartOptions, window: MainWindow) -> Iterator[None]:
     """Catch errors from opening the requested cluster or recording, and show them in the window.
 
-    An error is re-raised if the CLI should report it and exit instead, as described in `run`.
+    In a terminal or in screenshot mode, `RecordingError` and `ResolveError` propagate so that the CLI can print them
+    and exit. `InvalidOptionError` always propagates.
     """
     try:
         yield

@@ -32,7 +32,7 @@ class WindowHost:
     Args:
         app: The Qt application, to which the theme is applied.
         manager: The cluster manager.
-        session: The session, whose `shown` attribute is kept up to date.
+        session: The session restore service, which is told which cluster is displayed.
         layout: Storage for the window geometry and layout.
         settings: The user's settings.
         theme: An optional theme that overrides the setting until the user chooses another.
@@ -160,7 +160,7 @@ class WindowHost:
         """Respond to a change of the displayed cluster.
 
         Record the cluster in the session, show its error message, and prompt for a login or address approval if needed.
-        Each message is shown only once, so that it can be dismissed.
+        An unchanged error message is not shown again, so it stays hidden after the user dismisses it.
         """
         live = live_of(self._navigator.shown)
         if live is None:

@@ -65,7 +65,7 @@ class RecentRecording(Struct, frozen=True):
 
     Attributes:
         path: The file path.
-        used_ns: Time at which a recording was last opened or saved, or a journal's end time.
+        used_ns: For a recording, the time it was last opened or saved. For a journal, the time its data ends.
         cluster: The cluster name, or "" until the file has been read.
         first_ns: Time of the oldest data, or None until the file has been read.
         last_ns: Time of the newest data, or None until the file has been read.
@@ -178,8 +178,8 @@ class SavedClusterRow(RowButton):
     Args:
         view: Supplies the theme and the time format.
         saved_cluster: The cluster to show.
-        is_first: Whether this is the first row, which appears selected while no other row has the focus, since Enter
-            connects to it.
+        is_first: Whether this is the first row. While no other row has the focus, the first row is highlighted and
+            Enter connects to its cluster.
     """
 
     remove_requested = Signal()
@@ -233,7 +233,7 @@ class SavedClusterRow(RowButton):
         """Display the cluster's last known health and history size, which are initially blank.
 
         Args:
-            last_state: The result of `read_last_state`, or None if nothing is recorded.
+            last_state: The health and history size read from the cluster's journal, or None if nothing is recorded.
             now_ns: The current time, used to compute the state's age.
             is_unreadable: Whether the cluster has a journal that cannot be read.
         """
@@ -359,7 +359,7 @@ def day_text(at_ns: EpochNs, now_ns: EpochNs, times: TimeStyle) -> str:
 
 
 def _short_error(recording: RecentRecording) -> str:
-    """Return the first sentence of the error without the path, which would fill the row."""
+    """Shorten a recording's error message to fit its row: keep the first sentence and remove the file path."""
     cause = recording.error.replace(str(recording.path), "this history").partition(". ")[0]
     return cause[:1].upper() + cause[1:]
 

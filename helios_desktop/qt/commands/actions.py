@@ -17,7 +17,7 @@ class ActionContext:
         is_watching: Whether a live or recorded cluster is displayed.
         is_connected: Whether the current cluster is being monitored live.
         has_history: Whether the current cluster has a journal or is a recording.
-        has_live: Whether a live cluster is displayed, or is open behind a recording.
+        has_live: Whether a live cluster is open, even if a recording is displayed in its place.
         close_target: The target of *Close*, such as `the recording`, or "" if there is nothing to close.
         is_start_page: Whether the start page is displayed.
         is_demo: Whether the current cluster is the built-in demo.
@@ -122,9 +122,11 @@ class Action:
         tip: Optional tooltip text, for when the title is not self-explanatory.
         needs: Callback that returns the reason the action is disabled, or "" if it is available.
         dynamic_title: Callback that returns a context-dependent title, or "" to use `title`.
-        is_on: Callback that returns the checked state each time the action is shown. Makes the action checkable.
+        is_on: For a checkable action, a callback that returns whether it is checked. Called each time the action is
+            shown.
         synonyms: Additional search terms, separated by spaces.
-        is_for_etcd: Whether to hide the menu item for Helios clusters. The action remains in the palette.
+        is_for_etcd: Whether the action applies only to etcd. For Helios clusters, it is then hidden from the menu but
+            still listed in the palette.
         is_in_menu: Whether the action has a menu item. Set to False if a visible control does the same thing; the
             shortcuts and palette entry are unaffected.
     """

@@ -80,7 +80,10 @@ class Commands(QObject):
         self._update()
 
     def title(self, action: Action) -> str:
-        """Return the action's title in the context from `set_context`, without the `&` of its mnemonic."""
+        """Return the action's current title, without the `&` mnemonic marker.
+
+        The title may depend on the context last passed to `set_context`.
+        """
         return plain_title(self._title_with_mnemonic(action))
 
     def disabled_reason(self, action: Action) -> str:

@@ -78,7 +78,10 @@ class PaletteModel(QAbstractListModel):
         self.search("")
 
     def search(self, query: str, query_entries: Iterable[PaletteEntry] = ()) -> None:
-        """Show `query_entries`, followed by the entries that match the query."""
+        """Filter the list by `query`.
+
+        `query_entries` are extra entries generated from the query, such as a time to jump to. They are listed first.
+        """
         self.beginResetModel()
         self.words = tuple(normalize(query).split())
         matches = self._titles.find(query, self._recent)
@@ -226,7 +229,7 @@ def _prefix_positions(text: str, words: Sequence[str]) -> frozenset[int]:
 
 
 class Palette(QFrame):
-    """The command palette: a search field with results, as an overlay that dims the window without pausing it.
+    """Command palette: a search field and result list shown over the dimmed window, which keeps updating.
 
     Args:
         window: The widget to cover.
@@ -237,7 +240,10 @@ class Palette(QFrame):
     """
 
     used = Signal(object)
-    """Emitted with the IDs of the recently used entries, latest first. Store them for the next `recent` argument."""
+    """Emitted with the IDs of the recently used entries, latest first.
+
+    Persist them, and pass them as `recent` when the palette is next created.
+    """
 
     def __init__(
         self,

@@ -107,9 +107,9 @@ def _prefix_pattern(word: str) -> re.Pattern[str]:
 
 
 def _subsequence_pattern(word: str) -> re.Pattern[str]:
-    """Compile a pattern that matches `word` as a subsequence.
+    """Compile a pattern that matches the letters of `word` in order, with any characters between them.
 
-    The pattern skips to the next occurrence of each letter, so no title can cause excessive backtracking.
+    The gaps use negated classes (`a[^b]*b` rather than `a.*b`) to avoid catastrophic backtracking.
     """
     first, *others = map(re.escape, word)
     return re.compile(WORD_START + f"({first})" + "".join(f"[^{letter}]*({letter})" for letter in others))
@@ -155,8 +155,8 @@ QuerySource = Callable[[str], Iterable[PaletteEntry]]
 def action_entries(commands: Commands) -> Iterator[PaletteEntry]:
     """Yield an entry per action, except the one that opens the palette.
 
-    Entries are in menu order, but the File menu comes just before Help, so that an accidental Enter does
-    not open a recording.
+    Entries are in menu order, except that the File menu is moved down to just before Help. Otherwise the first entry
+    would open a recording, and an accidental Enter would trigger it.
     """
     commands.update_checks()
     menus = {place: name for name, sections in MENUS.items() for place in sections} | SUBMENUS

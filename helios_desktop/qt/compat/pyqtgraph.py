@@ -7,7 +7,10 @@ from PySide6.QtWidgets import QGraphicsLayout, QGraphicsWidget, QWidget
 
 
 class GraphicsLayoutWidget(pg.GraphicsLayoutWidget):
-    """pyqtgraph's layout widget with reliable mouse handling. It repaints only when its parent does."""
+    """Subclass of pyqtgraph's layout widget that works around lost mouse events and redundant repaints.
+
+    Automatic repainting is disabled, so the parent widget must trigger each repaint.
+    """
 
     def __init__(self, parent: QWidget | None) -> None:
         super().__init__(parent)  # type: ignore[no-untyped-call]  # pyqtgraph has no types

@@ -58,7 +58,8 @@ class GcScheduler:
     def stop(self) -> None:
         """Stop collecting. Call it once, before automatic garbage collection is enabled again.
 
-        Qt holds a lock while it disconnects the timer, so collecting a widget at that moment would deadlock.
+        The order matters because Qt holds a lock while it disconnects the timer. If an automatic collection destroyed a
+        widget at that moment, the thread would deadlock.
         """
         self._timer.timeout.disconnect()
         del self._timer

@@ -1,4 +1,4 @@
-"""Confirmation prompts for sending a stored secret, and for saving one-off TLS options."""
+"""Confirmation prompts for sending a stored secret, and for saving TLS options given on the command line."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -35,7 +35,9 @@ def send_secret_box(config: ClusterConfig, parent: QWidget) -> QMessageBox:
 
 
 def one_off_options(saved: SavedCluster, in_use: SavedCluster, entered: SavedCluster) -> list[str]:
-    """Return the names of the TLS fields that differ from the saved cluster although the user did not edit them.
+    """Return the names of the TLS fields that were overridden for this run only.
+
+    These fields differ from the saved cluster although the user did not edit them in the form.
 
     Args:
         saved: The cluster as saved on disk.

@@ -36,7 +36,8 @@ def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNot
     Args:
         path: A PEM file.
         now_s: The time at which the certificate must be valid, in seconds since the epoch.
-        is_client: True for a client certificate, False for a CA file. A bundle of CAs is not checked.
+        is_client: True for a client certificate, False for a CA file. Validity dates are not checked if a CA file
+            contains several certificates.
     """
     try:
         content = _read(path)

@@ -30,7 +30,10 @@ _PHRASES: Final = {
     CheckStep.MEMBER_STATUS: ("Status received", "No status received"),
     CheckStep.METRICS: ("Metrics received", "No metrics received"),
 }
-"""Success and failure labels for each step. An unlisted step that passes appears only in the copied details."""
+"""The (success, failure) labels for the steps of a connection test.
+
+A step without an entry gets no result row when it passes, but is still included in `details_text`.
+"""
 _TITLES: Final = {
     Cause.INTERCEPTED: "A proxy or web server responded",
 }
@@ -49,7 +52,10 @@ _TLS_PROBLEMS: Final = {
     Diagnosis.CA_EXPIRED: ("", "ca_file"),
     Diagnosis.PORT_REQUIRES_TLS: ("", "ca_file"),
 }
-"""Title and relevant form row for each TLS diagnosis. An empty string selects the default."""
+"""Map from a TLS diagnosis to (error title, name of the form field to correct).
+
+An empty title means the generic error title, and an empty field name means the address field.
+"""
 _OTHER_KIND: Final = "If it is not Helios, choose its kind above."
 _ADVICE: Final = {
     Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key.",
@@ -281,7 +287,10 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
 
 
 def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> str:
-    """Return the explanation shown below the title, naming the affected servers if only some had this failure."""
+    """Return the explanation of a failed connection test.
+
+    Unless all servers failed for the same reason, the text also names the affected servers.
+    """
     if not failure.title:
         detail = failure.text
     elif reason:

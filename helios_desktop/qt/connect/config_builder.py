@@ -160,9 +160,9 @@ def plain_text_warning(host: str) -> str:
 def missing_gateways(monitor: Monitor) -> dict[str, str]:
     """Map each member without a configured gateway to a guessed address, or to "" if there is no guess.
 
-    An address that has never identified its node could belong to any missing member. The result is therefore empty
-    during the first connection attempt to such an address, or if enough of them have failed to account for all missing
-    members.
+    A member may only appear to lack a gateway because its configured gateway has not reported a node ID yet. The result
+    is therefore empty while an unidentified gateway is making its first connection attempt. It is also empty if there
+    are at least as many unidentified gateways as members without a gateway.
     """
     state = monitor.state
     if monitor.is_relayed or monitor.config.follows_members or state.is_simulated or state.lists_servers:
@@ -190,8 +190,9 @@ def missing_gateways(monitor: Monitor) -> dict[str, str]:
 def guess_gateway(address: Address, node: str, other: NodeState) -> str:
     """Guess the address of a node's gateway, or return "" if there is no basis for a guess.
 
-    Assumes that each gateway runs on its node's host, and that ports on a single host follow the node numbering.
-    Node IDs and peer addresses are untrusted, so a host derived from them is validated.
+    Assumes that each gateway runs on its node's host. If nodes share a host, their ports are assumed to be consecutive,
+    such as 8081 for node1 and 8082 for node2. Node IDs and peer addresses are untrusted, so a host derived from them is
+    validated.
 
     Args:
         address: The address of a known gateway.
@@ -211,7 +212,7 @@ def guess_gateway(address: Address, node: str, other: NodeState) -> str:
 
 
 def _with_untrusted_host(address: Address, host: str) -> str:
-    """Format `address` with another host. Return "" if the host could mislead the user."""
+    """Format `address` with its host replaced by `host`, or return "" if `host` could be mistaken for another."""
     if not is_unambiguous_host(host):
         return ""
     return str(replace(address, host=host.lower()))  # an uppercase I can pass for a lowercase L

@@ -38,7 +38,8 @@ class ConnectResult:
 
     Attributes:
         config: The entered addresses and credentials.
-        saved_cluster: The cluster as it was saved, possibly without one-off options. Its ID is "" if it has no name.
+        saved_cluster: The settings as saved, without any command-line TLS options that the user chose not to keep. An
+            unnamed cluster is not saved, and has the ID "".
         saved_id: The cluster ID under which to store the secrets, or "" if they should not be stored.
     """
 
@@ -118,10 +119,11 @@ class ConnectDialog(ModalDialog):
     def accept(self) -> None:
         """Test the connection if necessary, and accept the dialog once the test passes.
 
-        A second call accepts the dialog without a passed test in two cases: the running test has already found a
-        working server, or the test failed but the cluster is still worth monitoring, as in an outage.
+        The user can click the button again to connect anyway. This is allowed once the running test has found one
+        working server, or after a failure that is worth monitoring, such as a cluster outage.
 
-        Credentials that were just rejected are not resent. Edits that add no address are accepted without a test.
+        If the test rejected the credentials, an error is shown instead of sending them again. Editing an existing
+        cluster requires a test only if an address was added.
         """
         check = self.test.check
         is_ready = check is not None and check.is_ready
@@ -199,7 +201,7 @@ class ConnectDialog(ModalDialog):
             self._save(saved_cluster, config)
 
     def _confirm_options(self, saved_cluster: SavedCluster, config: ClusterConfig) -> None:
-        """Save the cluster. If the form has one-off TLS options, ask first whether to include them."""
+        """Save the cluster, first asking whether to keep any TLS options that were given only for this run."""
         try:
             previous = self._saved_clusters.by_id(saved_cluster.id) or SavedCluster(id="", name="", addresses=())
         except SavedClusterError as error:

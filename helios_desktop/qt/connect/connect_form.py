@@ -142,8 +142,8 @@ class ConnectForm(QWidget):
         """Focus a field and show an error below it until the next edit.
 
         Args:
-            name: A key of `rows`, or "files" to select the invalid TLS file.
-            message: The error message. For "files", a file-specific error takes precedence.
+            name: A key of `rows`, or "files" for the first TLS file field that fails validation.
+            message: The error message. With "files", that field's own validation error is shown instead, if any.
         """
         if name == "files":
             notes = self._describe_files()

@@ -13,7 +13,8 @@ class StoredCredentials:
     """Credentials to use when the password and token fields are left blank.
 
     Attributes:
-        credentials: The open cluster's credentials, falling back to the keyring entry. Includes their scope.
+        credentials: The credentials that the open cluster is using, or else those from the keyring. Their `scope` lists
+            the hosts that may receive them.
         is_remembered: The initial state of *Remember password*.
     """
 
@@ -21,7 +22,10 @@ class StoredCredentials:
     is_remembered: bool = True
 
     def credentials_for(self, cluster: SavedCluster) -> Credentials:
-        """Return the stored credentials that apply to an edited cluster. Without a username, only the token applies."""
+        """Return the stored credentials that can be used with the edited settings in `cluster`.
+
+        The password is omitted if `cluster` has no username, and the token if its servers do not accept tokens.
+        """
         password = self.credentials.password if cluster.username else ""
         token = self.credentials.token if accepts_tokens(valid_addresses(cluster)) else ""
         username = "" if token and not password else cluster.username

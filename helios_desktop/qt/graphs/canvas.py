@@ -67,7 +67,11 @@ _REDRAW_NS: Final = 900_000_000
 _STABLE_REDRAW_NS: Final = 4_900_000_000
 """Maximum redraw interval, roughly the time between a node's status messages."""
 _STABLE_STEPS: Final = 60
-"""Minimum number of redraws while a stable cluster's graph scrolls by its full width."""
+"""Number of steps in which the graphs scroll by their full width while the cluster is stable.
+
+For example, a 2 min range is redrawn every 2 s. The interval is clamped to between `_REDRAW_NS` and
+`_STABLE_REDRAW_NS`.
+"""
 _MAX_PLOT_AGE_NS: Final = 30 * NS
 """Maximum interval between replots, even if the graph has scrolled by less than a pixel."""
 
@@ -112,7 +116,10 @@ class GraphCanvas(QWidget):
         # State of the last draw
         self.scale = TimeScale(0, NS, 1)
         self.data = VisibleData((), self.scale, 0, view.latest)
-        """Input data of the last draw. Pass it to `GraphRow.update` to compute other graphs."""
+        """Samples and time scale used for the last draw.
+
+        Pass this to `GraphRow.update` to compute a graph that is not on the canvas for the same time range.
+        """
         self._style = GraphStyle(
             theme=view.theme,
             dimensions=self._dimensions,
@@ -291,7 +298,10 @@ class GraphCanvas(QWidget):
         self._loader.close()
 
     def refresh(self) -> None:
-        """Redraw if needed, at most once per second and less often for a stable cluster or a long range."""
+        """Redraw the graphs if they are out of date.
+
+        Redraws are throttled to about one per second, or fewer if the cluster is stable or the time range is long.
+        """
         view = self.view
         # Keep updating while the enlarged timeline hides the graphs: the top bar and exports use the range and data.
         is_needed = self.isVisible() or view.nav_state.is_timeline_enlarged
@@ -506,7 +516,10 @@ class GraphCanvas(QWidget):
         self.updated.emit()
 
     def _update_graphs(self) -> None:
-        """Recompute the graphs from `data`. If several have the same placeholder, only the first shows it."""
+        """Recompute the graphs from `data`.
+
+        If several graphs are empty for the same reason, the first shows the explanation and the rest show "No data".
+        """
         placeholders: set[str] = set()
         for graph in self.graphs:
             graph.isolated = self.view.nav_state.isolated.get(graph.definition.key)

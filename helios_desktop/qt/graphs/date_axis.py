@@ -15,7 +15,10 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_protocol.timestamps import NS, EpochNs
 
 _TICK_SPACING_DIGITS: Final = 18
-"""Preferred tick spacing in digit widths. Reduced if fewer than `_WANTED_TICKS` would fit."""
+"""Preferred distance between ticks, as a multiple of the width of a digit.
+
+Ticks are placed closer together if the axis would otherwise have fewer than `_WANTED_TICKS`.
+"""
 _WANTED_TICKS: Final = 6
 _MIN_DIGITS: Final = 7
 
@@ -85,7 +88,7 @@ class DateAxis(pg.AxisItem):
         return [self._labels[at_s] for at_s in values]
 
     def drawPicture(self, painter: QPainter, line: Any, _ticks: Any, labels: Any) -> None:
-        """Draw the tick labels, skipping any that overlap a covered area or an earlier label."""
+        """Draw the tick labels, skipping any that overlap an earlier label or a rectangle passed to `avoid`."""
         visible_labels = []
         used_areas = list(self._covered)
         for area, flags, text in labels:

@@ -56,7 +56,8 @@ class ListedGraph(NamedTuple):
 def listed_graphs(panel: GraphsPanel, words: Sequence[str] = ()) -> list[ListedGraph]:
     """Return the rows of *Custom metrics* and *More graphs*, with their headings.
 
-    The latency and commit rate graphs are listed only while hidden. They come last so that other rows do not shift.
+    The two default graphs, latency and commit rate, are listed only while they are not on the canvas. Their rows come
+    last, so that the other rows do not move when they appear or disappear.
 
     Args:
         panel: The graphs panel.
@@ -209,7 +210,8 @@ def _item_of(row: ListedGraph) -> QTreeWidgetItem:
 class GraphList(QTreeWidget):
     """List of custom metrics and other available graphs, each with a sparkline and its value.
 
-    Clicking a row or pressing Enter toggles its graph. Clicking "Turned off" opens the subscription controls.
+    Clicking a row or pressing Enter toggles its graph. If the custom metrics subscription is off, the heading says
+    "Turned off", and clicking it opens the subscription controls.
 
     Attributes:
         filter: The filter field, shown above long lists.

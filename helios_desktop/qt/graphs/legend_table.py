@@ -88,7 +88,8 @@ class LegendTable(QTableWidget):
             place: The available area, in parent coordinates.
             when: The title of the first value column, such as "now". May span several lines.
             leader: The leader at that time, if known.
-            has_titles: Whether to show the header. It is always shown if the rows overflow or the lines have a sender.
+            has_titles: Whether to show the header. Even if False, the header is shown when it has to report that rows
+                are hidden ("3 of 5") or name the sending node ("from node1").
         """
         rows = layout.graph.legend_rows(leader)
         self._graph = layout.graph

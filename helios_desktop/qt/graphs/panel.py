@@ -47,7 +47,7 @@ class GraphsPanel(GraphCanvas):
         self.pointed.emit(at_ns)
 
     def pin_at(self, at_ns: EpochNs) -> None:
-        """Select a time and any fault row that covers it, as a click would."""
+        """Select the time `at_ns`. If a fault was active at that time, also select its timeline row."""
         self.view.navigator.select_time(at_ns, fault_at(self._periods, at_ns))
 
     def paintEvent(self, event: QPaintEvent) -> None:
@@ -57,7 +57,10 @@ class GraphsPanel(GraphCanvas):
             QTimer.singleShot(0, self, self.load_pyqtgraph)
 
     def load_pyqtgraph(self) -> None:
-        """Import pyqtgraph and create `stack`, unless it exists. The first paint with a source schedules this call."""
+        """Import pyqtgraph and create the plot widget, `stack`, if this has not been done yet.
+
+        The import is slow, so it is deferred until the panel has first been painted with a cluster to show.
+        """
         from helios_desktop.qt.graphs.stack import GraphStack  # noqa: PLC0415 - pyqtgraph is slow to import
 
         if self.stack is None:
@@ -106,7 +109,10 @@ class GraphsPanel(GraphCanvas):
             QToolTip.showText(QCursor.pos(), self.toolTip(), self)
 
     def _click(self, box: Any, at: QPointF) -> None:
-        """Select the clicked time, along with the row for the clicked lane bar or for a fault at that time."""
+        """Select the clicked time and the matching timeline row.
+
+        A click on a lane's bar selects that bar's row. Any other click selects the fault active at that time, if any.
+        """
         clicked_ns, lane = box.place(at)
         at_ns = self._sample_time(clicked_ns, at)
         row = self._bar_row(clicked_ns, lane) or fault_at(self._periods, at_ns) or fault_at(self._periods, clicked_ns)
@@ -135,7 +141,7 @@ class GraphsPanel(GraphCanvas):
             super().keyPressEvent(event)
 
     def _move_selected_time(self, step_ns: int) -> None:
-        """Move the selected time. It snaps to a sample of the first graph that is less than half a step away."""
+        """Move the selected time by `step_ns`, snapping to a sample of the top graph if one is within half a step."""
         from_ns = self.visible_time(self.pinned_ns) or self.scale.until_ns
         at_ns = from_ns + step_ns
         if self.graphs:

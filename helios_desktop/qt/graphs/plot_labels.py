@@ -85,9 +85,10 @@ class PlotLabels(QObject):
             table.hide()
 
     def show_values(self, drawn: Sequence[GraphLayout], when: str, leader: str | None) -> None:
-        """Fill the titles and legends with the values that the graphs already hold. Call `place` first.
+        """Display each graph's values in its title and legend. Call `place` first.
 
-        The caller must first select the time to read, as `GraphCanvas.show_values_at` does. Empty graphs get no legend.
+        This method does not look up values. The graphs must already hold the values for the desired time; see
+        `GraphCanvas.show_values_at`. Empty graphs get no legend.
 
         Args:
             drawn: The graphs passed to `place`.

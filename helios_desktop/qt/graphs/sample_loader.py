@@ -18,7 +18,10 @@ from helios_system.tasks import LatestTask, Tasks
 _MAX_ZOOM: Final = 8
 """Maximum ratio of loaded range to visible range. Zooming in further reloads a smaller range to free memory."""
 _PARTS: Final = 50
-"""Reload threshold for a growing file: reload once more than `1 / _PARTS` of the range is missing at the end."""
+"""Divisor that limits how often a growing journal is reloaded.
+
+The samples are reloaded once they lag behind the visible range by more than 1/50 of its length.
+"""
 _NO_END: Final = 2**62
 
 

@@ -88,9 +88,9 @@ class GraphSelection:
         self.latencies: dict[str, list[str]] = {}
         """Available statistics by RPC type."""
         self.rpc = ""
-        """RPC type shown in the latency graph. Follows the user's choice if the source reports it."""
+        """RPC type shown in the latency graph: the user's choice, or a default if the source does not report it."""
         self.statistic = ""
-        """Statistic shown in the latency graph. Follows the user's choice if the source reports it."""
+        """Statistic shown in the latency graph: the user's choice, or a default if the source does not report it."""
 
     @property
     def titles(self) -> dict[str, str]:
@@ -104,7 +104,8 @@ class GraphSelection:
     def available(self, keys: Iterable[str]) -> list[str]:
         """Return the graph keys in `keys` that the current source supports, preserving their order.
 
-        `LATENCY` becomes `ROUND_TRIP` for a source that measures its disks instead of RPCs.
+        A source such as etcd reports no RPC latency, so the `LATENCY` graph is replaced with `ROUND_TRIP`, which shows
+        the round-trip time between peers.
         """
         network_latency = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
         unique_keys = dict.fromkeys(network_latency if key == LATENCY else key for key in keys)
@@ -121,8 +122,8 @@ class GraphSelection:
         """Persist the graph selection without redrawing.
 
         Args:
-            keys: Keys of `graphs`, from top to bottom. They replace the selection, except that graphs which the
-                current cluster does not have stay selected for other clusters.
+            keys: Keys of `graphs`, from top to bottom. All clusters share one selection, so previously selected graphs
+                that the current cluster lacks are kept too.
         """
         own_keys = [LATENCY if key == self.latency else key for key in keys]
         foreign_keys = [key for key in self._choice.shown if key not in self.titles and not _is_latency(key)]

@@ -32,9 +32,9 @@ LENGTHS_S: Final = (60, 300, 600, 900, 3_600, 21_600, 43_200, 86_400, 604_800, E
 DEFAULT_LENGTH_S: Final = 600
 _LENGTH_TEXTS: Final = {EVERYTHING: "Everything", 86_400: "24\xa0h", 604_800: "7\xa0days"}
 _STEPS_S: Final = (60, 300, 3_600, 21_600, 86_400, 604_800)
-"""Successive lengths of the visible time range while a new cluster accumulates data.
+"""Durations through which the sliding window grows as a newly opened cluster accumulates data.
 
-There are only a few steps, because each one makes the graphs jump.
+There are only a few, because the graphs visibly rescale at every change of duration.
 """
 _GROWTH_S: Final = 300
 """Increment by which the `EVERYTHING` range grows."""
@@ -91,7 +91,10 @@ class VisibleRange(QObject):
 
     @property
     def limits(self) -> RangeS:
-        """Bounds for any selected range. For a live cluster, they cover all data and the longest preset duration."""
+        """Earliest and latest time that the user can select, in epoch seconds.
+
+        For a live cluster, the limits include all data and are at least as far apart as the longest preset duration.
+        """
         if self.recorded is not None:
             return self.recorded
         end_s = self._view.end_ns // NS + 1
@@ -149,7 +152,10 @@ class VisibleRange(QObject):
         self._view.navigator.select_range(clamp_range((start_s, end_s), self.limits))
 
     def fit_to_data(self, end_ns: EpochNs) -> None:
-        """Fit the range to the data up to `end_ns`. This is the only way that the duration changes automatically."""
+        """Record how much data exists up to `end_ns`, so that the sliding window can grow with the data.
+
+        The window does not grow between calls to this method.
+        """
         self._data_s = end_ns / NS - self._first_s()
 
     def visible(self, now_ns: EpochNs, columns: int) -> RangeS:
@@ -278,7 +284,8 @@ class RangeDialog(ModalDialog):
         parent: The parent widget.
         time_range: The range to update.
         view: The initial start and end, in seconds since the epoch.
-        known: Start and end of all data, in the same unit. Times without a date are resolved against it.
+        known: The start and end of all data, in seconds since the epoch. Used to infer the date if the user enters only
+            a time of day.
         times: The time format, which determines the fields' time zone.
     """
 

@@ -46,7 +46,7 @@ class GraphTitle(QWidget):
         *menus: Drop-down lists to place after the name.
 
     Attributes:
-        turn_on: The *Turn on* button, shown while the graph's subscription is off, except in a replay.
+        turn_on: The *Turn on* button, shown if a live cluster is not subscribed to the graph's data.
         menu_button: The button that opens the graph's menu.
     """
 
@@ -70,7 +70,7 @@ class GraphTitle(QWidget):
         self.hide()
 
     def show_graph(self, graph: GraphRow) -> None:
-        """Show the name, the current `reading` and the caption of `graph`. Call it whenever the reading changes."""
+        """Show the graph's name, current value and caption. Call it whenever `graph.reading` changes."""
         definition = graph.definition
         reading = graph.reading
         is_latency = definition.key == LATENCY  # its menus and legend already give the details

@@ -49,11 +49,11 @@ class VisibleGraphs(QObject):
 
     @property
     def in_view(self) -> list[GraphRow]:
-        """The graphs to draw, from top to bottom: at most `limit` of `wanted`.
+        """The graphs to draw, from top to bottom.
 
-        If too many are wanted, the first `limit - 1` graphs and the last graph are kept, because the last graph was
-        just added. A limit of 1 keeps only the first graph. If the enlarged graph is among the kept graphs, it is
-        returned alone.
+        If more than `limit` graphs are selected, the last slot goes to the most recently added graph. For example, a
+        limit of 3 reduces A, B, C, D to A, B, D. A limit of 1 keeps only A. If one of the remaining graphs is enlarged,
+        only that graph is returned.
         """
         all_graphs = self.wanted
         graphs = all_graphs[: self.limit]

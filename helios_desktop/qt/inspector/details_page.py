@@ -39,7 +39,10 @@ from helios_desktop.qt.widgets.layouts import hbox, vbox
 from helios_protocol.timestamps import NS, EpochNs
 
 MAX_CHARACTERS: Final = 20_000
-"""Maximum displayed length of a raw message, to bound layout time. Copying is not truncated."""
+"""Maximum number of characters of a raw message to display, because long text is slow to lay out.
+
+*Copy message* still copies the full text.
+"""
 _MAX_DEPTH: Final = 200
 """Maximum JSON nesting depth to pretty-print, since each line's indentation grows with the depth."""
 _JSON_KEY: Final = re.compile(r"(&quot;(?:(?!&quot;).)*&quot;)(?=\s*:)")
@@ -118,7 +121,7 @@ class DetailsPage(QWidget):
     def refresh(self) -> None:
         """Rebuild a visible page with `make_body` if the displayed time, health level, appearance or width has changed.
 
-        In live view, the time is compared in whole seconds. Call `redraw` after any other change.
+        In live view, the advancing clock causes only one rebuild per second. Call `redraw` after any other change.
         """
         view = self._view
         is_waiting = view.is_loading and self._render_key is not None
@@ -236,9 +239,10 @@ class DetailsText(QTextBrowser):
         self.images: Mapping[str, QImage] = {}
         """Images keyed by their `<img src=…>` name."""
         self.marked: list[str] = []
-        """Trailing keys of the path to the JSON value to highlight, or [] for no highlight.
+        """Key path of the JSON value to highlight, or [] for no highlight.
 
-        The view scrolls to the highlighted line when the page shows a different item.
+        Leading keys may be omitted: `["b", "c"]` matches the value at `a.b.c`. The view scrolls to the highlighted line
+        when the page switches to a different item.
         """
         self.setProperty("kind", "page")
         self.setFrameShape(QFrame.Shape.NoFrame)
@@ -281,7 +285,7 @@ class DetailsText(QTextBrowser):
         self.verticalScrollBar().setValue(scroll)
 
     def _focus_link(self, link: str) -> None:
-        """Select a link again after the text was replaced, so that Enter and Tab continue from there."""
+        """Refocus `link` after the HTML was replaced, so that keyboard navigation continues from that link."""
         block = self.document().begin()
         while block.isValid():
             parts = [part for part in block.textFormats() if part.format.anchorHref() == link]
@@ -296,7 +300,8 @@ class DetailsText(QTextBrowser):
     def _mark(self, *, scrolls: bool) -> None:
         """Highlight the last JSON line that matches `marked`, and optionally scroll to it.
 
-        Only one line is highlighted, because a message may repeat a key and each format change triggers a relayout.
+        Highlighting every match would be slow: a message may repeat a key many times, and each highlight makes Qt lay
+        out the text again.
         """
         block = self.document().begin()
         keys = list[str]()
@@ -411,7 +416,7 @@ def paragraph(emphasis: str, text: str = "") -> str:
 
 
 def caption(text: str) -> str:
-    """Return a faint HTML caption for attributing the preceding content, or "" if `text` is empty."""
+    """Return `text` as a faint HTML caption, such as a source note, or "" if `text` is empty."""
     return f'<p class="faint">{html.escape(text)}</p>' if text else ""
 
 

@@ -293,7 +293,10 @@ class EventDetails(DetailsPage):
         return lines([_related_line(event, related_event) for related_event in related], 64)
 
     def _evidence(self, event: Event, above: Observation | None) -> list[str]:
-        """Return HTML for the event's deduplicated source messages, excluding the message already shown `above`."""
+        """Return HTML for the raw messages that the event was derived from, without duplicates.
+
+        The message `above` is omitted, because the page already shows it.
+        """
         view = self._view
         messages = {"own": event.observation}
         messages |= {str(number): observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
@@ -336,9 +339,9 @@ class EventDetails(DetailsPage):
 
 
 def _path_of(key: SeriesKey) -> list[str]:
-    """Return the trailing JSON keys that locate a series' value in its source message.
+    """Return the JSON key path of a series' value in its raw message, so that the value can be highlighted.
 
-    Return an empty list if the value is derived from several fields.
+    The path omits the outer keys; see `DetailsText.marked`. It is empty if the value is derived from several fields.
     """
     field = f"{key.stat.replace('interval mean', 'avg')}_value_ms"
     if key.kind == "peer":

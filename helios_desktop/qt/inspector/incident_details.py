@@ -51,8 +51,14 @@ The middle is tried first, because reports near the start or end of the incident
 class IncidentDetails(DetailsPage):
     """Side panel page that explains the incident in `view.description`.
 
-    If there is no incident, the page lists the reports behind the health status. Information already in the headline is
-    omitted. The `offered` callback takes graph keys and returns a key-to-title mapping of the graphs that can be added.
+    If there is no incident, the page lists the reports that led to the current health status. It does not repeat
+    information from the window's headline.
+
+    Args:
+        view: The shared view state.
+        tasks: Task group for loading past cluster states.
+        offered: Called with the keys of relevant graphs. Returns `{key: title}` for the graphs that the page should
+            offer to show.
     """
 
     graph_chosen = Signal(str)

@@ -1,4 +1,4 @@
-"""Format the reports that cluster members have sent about a node, independently of the health evaluation."""
+"""Format what cluster members have reported about a node, without evaluating the node's health."""
 
 from collections.abc import Callable, Iterator
 from typing import NamedTuple

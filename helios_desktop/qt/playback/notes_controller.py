@@ -285,7 +285,7 @@ class NotesController:
         return event.at_ns, summary(event)
 
     async def _wait_until_saved(self, path: Path, is_saved: Callable[[Sequence[Note]], bool]) -> bool:
-        """Poll the file until it contains the change, then show it. Return False on timeout."""
+        """Poll the file until `is_saved` accepts its notes, then display the notes. Return False on timeout."""
         for _attempt in range(_MAX_POLLS):
             loaded = await in_thread(partial(_read_notes, path))
             if is_saved(loaded.notes):

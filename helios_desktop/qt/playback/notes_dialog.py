@@ -33,7 +33,7 @@ class NotesModel(QStandardItemModel):
         Args:
             notes: The notes, ordered by time.
             summaries: The summaries of the annotated events, by event number.
-            style: The time format. Relative times are shown as clock times.
+            style: The time format. If it is the relative format, clock times are shown instead.
         """
         style = clock_style(style)
         if (list(notes), summaries, style) == (self.rows, self._summaries, self._style):
@@ -131,7 +131,10 @@ class NotesDialog(Dialog):
 
 
 def note_subject(note: Note, summaries: Mapping[int, str], style: TimeStyle) -> str:
-    """Describe a note's subject: its event's summary, its range's length and end, or `this time`.
+    """Describe what a note is attached to.
+
+    For an event, return its summary. For a time range, return its length and end time. For a single point in time,
+    return the text "this time".
 
     Args:
         note: The note.

@@ -77,7 +77,7 @@ REPORT: Final = FileKind(
 )
 
 WriteSpan = Callable[[RangeNs | None, Path, Progress], str]
-"""Variant of `Write` that takes a time range as its first argument."""
+"""Callable that writes a time range (None for everything) to a file and returns a confirmation message."""
 
 
 class SaveDialog(BaseSaveDialog):
@@ -144,10 +144,10 @@ def time_span_options(
         selected: Start and end of the range that the user selected, if any. It is the default.
         view: The visible range of the graphs, or None to omit that option.
         style: The time format.
-        is_opened: Whether the source is a recording, and so already trimmed to the period of interest. Without a
-            selection or an incident, the default is then everything instead of 30 minutes.
-        description: The incident to offer first, if any.
-        is_shown: Whether that incident is currently displayed, as opposed to being the most recent incident.
+        is_opened: Whether the source is a recording. A recording is already trimmed to the period of interest, so
+            *Everything recorded* replaces *Last 30 minutes* as the fallback default.
+        description: An incident whose time range is listed first, or None. It is the default if nothing is selected.
+        is_shown: True to label the incident's option *Around this incident*, False for *Around the last incident*.
     """
     style = clock_style(style)
     # Default to the user's selection, or else to the last 30 minutes, which covers most incidents.
@@ -195,7 +195,8 @@ def save_report(
 
     Args:
         zone: The time zone of the report, or None for local time.
-        description: The offered incident, if any. The report focuses on it if `span` is the range around it.
+        description: The incident listed in the save dialog, if any. If `span` equals its `range_ns`, the report focuses
+            on this incident.
         source: The journal or recording to read.
         span: The time range that the report covers, or None for everything.
         path: The HTML file to write.

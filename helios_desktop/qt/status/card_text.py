@@ -33,7 +33,7 @@ class CardValue(NamedTuple):
         text: The formatted value.
         is_old: Whether the value is stale.
         is_off: Whether the value's subscription is turned off.
-        priority: See `NodeValue.priority`.
+        priority: The value's rank. A card that is too narrow drops the values with the highest numbers first.
     """
 
     label: str
@@ -52,9 +52,10 @@ class Card(NamedTuple):
         state: The node's role or failure state, as display text.
         note: Optional text beside the state, giving the start of the node's leadership or the age of its data.
         values: The values, from left to right.
-        cause_parts: The node's problem or the reason that it has no `values`, followed by details. May be empty.
+        cause_parts: Phrases that describe the node's problem or explain why `values` is empty, such as "Not monitored".
+            The first is the main message, and the rest are details. May be empty.
         is_lost: Whether the node has stopped participating in the cluster.
-        is_past: Whether all reports are stale, in which case `role` is the last reported role.
+        is_past: Whether all data about the node is stale, so that the card shows its last known role.
         role: The node's role. Unknown for a lost node.
         has_problem: Whether the node is participating but needs attention.
         reported: Text giving the arrival time of the status message, or "" if there is none.

@@ -101,13 +101,13 @@ class Header(QFrame):
         self.insecure = Badge()
         """Warning badge shown while certificate verification is disabled."""
         self.domain = ElidedLabel("faint")
-        """Label for the common domain omitted from member names. Uses only leftover space."""
+        """Label for the domain suffix that is omitted from member names. It fills the top bar's spare width."""
         self.time = make_label()
         """Label for the selected time."""
         self.unmute = ToolButton(kind="filled")
         """Unmute button, labelled with the time at which the mute expires."""
         self.live = ToolButton()
-        """Button that shows the connection status, or the current health while a past time is selected."""
+        """Button that shows the connection status. While the user views history, it shows the live health instead."""
         self.range = ToolButton(opens=True)
         self.pause = ToolButton()
         self.search = ToolButton("Search", "search")

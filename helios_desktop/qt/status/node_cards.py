@@ -121,7 +121,8 @@ class NodeCards(QWidget):
 def _blank(card: Card, reason: str) -> Card:
     """Return a placeholder version of `card` for a time without data, showing `reason` instead of the node's state.
 
-    The placeholder is not marked as stale, because the widget would then be restyled now and again when data arrives.
+    The stale flags are cleared to avoid restyling the widget twice: once for the placeholder, and once more when the
+    data arrives.
     """
     values = tuple(value._replace(is_old=False) for value in card.values)
     return card._replace(state=reason, is_past=False, values=values)

@@ -26,7 +26,7 @@ class Dimensions(NamedTuple):
         headline: The font size of the headline.
         top_bar: The height of the top bar.
         header: The height of the health-coloured header, including the top bar.
-        lane: The height of a lane.
+        lane: The height of a lane, the horizontal bar that shows one node's role over time.
         row: The height of a timeline row.
         gutter: The maximum width of the node name column to the left of the lanes.
         inspector: The default width of the side panel.

@@ -51,10 +51,10 @@ class StateColours(NamedTuple):
     """Foreground colours for an area with a status background, such as the header, a node card or a cluster card.
 
     Attributes:
-        emphasis: The headline and the symbol.
-        text: Badges and graphs.
-        muted: A badge without a background.
-        badge: The background of a label such as PROD.
+        emphasis: The colour of the headline and its icon.
+        text: The colour of graph lines and of the text on a filled badge.
+        muted: The text and outline colour of an unfilled badge.
+        badge: The fill colour of a badge, such as the PROD label.
     """
 
     emphasis: QColor
@@ -70,26 +70,26 @@ class Theme:
     Attributes:
         name: The theme name.
         background: The window background.
-        surface: The side panel, the banner, selected rows and buttons on the window.
-        hairline: Grid lines, and the bar of a follower.
+        surface: The background of the side panel, the banner, selected rows and buttons.
+        hairline: Grid lines, and the bar that marks a node's time as follower.
         mark: Markers, hatching and borders.
         text: Names, values and the first line of a graph.
         text_secondary: Body text and labels.
         text_tertiary: Axis labels, durations, and the second line of a graph.
-        accent: The leader and the focus.
+        accent: The highlight for the leader and the keyboard focus.
         accent_fill: The top bar in history view, the selected time's label, checked chips, and a leader's bar.
         on_accent: Text on `accent_fill`.
-        candidate_fill: The bar of a candidate, or of many elections.
-        healthy: The dot before the headline.
+        candidate_fill: The bar that marks a node's time as candidate, or a period with many elections.
+        healthy: The status dot beside a healthy cluster's headline.
         warning: Symbols and lines of a warning.
         warning_fill: The bar of a minor fault.
         warning_text: The text of a warning.
-        warning_band: The background of a degraded area; see `band`.
+        warning_band: The background of a header or card whose health is degraded.
         warning_band_secondary: Muted text on `warning_band`.
         warning_button: A button on `warning_band`.
         critical: Symbols and lines of a critical state.
         critical_text: The text of an error or a critical state.
-        critical_fill: The background of a critical area; see `band`.
+        critical_fill: The background of a header or card whose health is critical.
         critical_button: A button on `critical_fill`.
         on_critical: Text on `critical_fill`.
         on_critical_secondary: Muted text on `critical_fill`.

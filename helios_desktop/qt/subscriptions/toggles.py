@@ -182,7 +182,7 @@ class SubscriptionsButton(ToolButton):
     def topics(self) -> frozenset[Topic]:
         """The topics that the displayed cluster is subscribed to.
 
-        Contains all topics if subscriptions do not apply, because `monitor` is None or is connected to a recorder.
+        All topics count as subscribed if `monitor` is None or receives its data through a recorder.
         """
         monitor = self.monitor
         return ALL_TOPICS if monitor is None or monitor.is_relayed else monitor.topics
@@ -197,8 +197,8 @@ class SubscriptionsButton(ToolButton):
     def refresh(self) -> None:
         """Update the button's label with the number of subscribed topics, and hide the button if `monitor` is None.
 
-        Call it when the shown cluster, its subscriptions or the window's width may have changed. A narrow window
-        gets an icon, with the number only if a topic is off.
+        Call it when the shown cluster, its subscriptions or the window's width may have changed. In a narrow window, an
+        icon replaces the label, and the count is omitted while all topics are subscribed.
         """
         count = f"{len(self.topics)} of {len(Topic)}"
         self.setVisible(self.monitor is not None)
@@ -254,7 +254,7 @@ class SubscriptionsButton(ToolButton):
 def traffic_text(state: ClusterState, topic: Topic, now_ns: EpochNs) -> str:
     """Format a periodic topic's message rate across all gateways, such as `12 per minute`.
 
-    Without a rate, return the age of the topic's last data at `now_ns`, or `no messages yet`.
+    If the topic is not periodic or its rate is zero, return the time since its last message, or `no messages yet`.
     """
     observers = state.active_observers
     rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)

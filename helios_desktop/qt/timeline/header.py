@@ -106,7 +106,7 @@ class TimelineHeader(QWidget):
         self.chips = Chips()
         self.selection = make_label(kind="dim")
         self.newer = ToolButton(kind="filled")
-        """Button that jumps to the newest rows when the list has stopped following them."""
+        """Button that jumps to the newest rows, shown while the list is not updating automatically."""
         self.newer.hide()
         self.unseen_button = ToolButton("", "warning", kind="warning")
         """Button that jumps to incidents that the user has not seen yet."""
@@ -130,7 +130,7 @@ class TimelineHeader(QWidget):
     def applied_filter(self) -> EventFilter:
         """The filter in effect.
 
-        This is `filter`, except that an open node details page restricts it to that node.
+        Normally equal to `filter`. While a node's details page is open, it matches only that node's rows.
         """
         if self._view.node is None:
             return self.filter
@@ -164,7 +164,7 @@ class TimelineHeader(QWidget):
 
         Args:
             message: The text to show, or "" to clear it.
-            is_error: Whether to style the message as an error and keep `show_counts` from replacing it with a count.
+            is_error: Whether the message is an error. Errors are highlighted, and match counts do not overwrite them.
         """
         self._has_error = is_error
         self._has_message = bool(message)
@@ -176,7 +176,8 @@ class TimelineHeader(QWidget):
         """Show the number of matching rows beside the search field.
 
         Args:
-            counts: The matches per kind. A missing kind is still being counted; None means that it is not counted.
+            counts: The number of matches per row kind, or None for a kind that will not be counted. Omit the kinds
+                whose count is still in progress.
             listed: The kinds that the timeline lists. Matches of other kinds are mentioned separately.
             problem: An error to show instead, or "".
         """
@@ -265,7 +266,7 @@ class TimelineHeader(QWidget):
         self.left.emit()
 
     def _show_filter(self) -> None:
-        """Update the node button, and show the second row while the filter is in use."""
+        """Update the node selector's label, and show the filter controls while a filter is active or being typed."""
         is_in_use = self.applied_filter != EventFilter() or self._is_typing or self._has_message
         self.search.setVisible(is_in_use or self._is_field_inline)
         self.nodes.setVisible(is_in_use)

@@ -42,7 +42,7 @@ class PageStore(QObject):
 
     Attributes:
         page: The most recently loaded page.
-        is_valid: Whether `page` was loaded after the last `invalidate`, so that the next page can extend it.
+        is_valid: Whether the next load may reuse the rows in `page`. False from `invalidate` until a page is loaded.
         totals: Row counts by kind from the last unfiltered page, or None until one is loaded.
         read_error: A user-facing message if the file cannot be read. Empty otherwise.
         is_loading: Whether a load is running or has been postponed.
@@ -51,9 +51,9 @@ class PageStore(QObject):
     query_needed = Signal()
     """Emitted when the owner must reload its query, after a source is opened or the `postpone` delay expires."""
     periodic_counted = Signal()
-    """Emitted when `counts` includes the periodic messages, which are counted after the page loads."""
+    """Emitted when the periodic messages have been counted, which happens separately after the page has loaded."""
     failed = Signal(object)
-    """Emitted with the exception when a load fails: a `PatternError` or the cause of `read_error`."""
+    """Emitted with the exception when a load fails because of a `PatternError` or an unreadable file."""
 
     def __init__(self, view: ViewContext, tasks: Tasks, parent: QObject) -> None:
         super().__init__(parent)

@@ -40,7 +40,7 @@ class TimelinePanel(QWidget):
     Args:
         view: The shared view state.
         tasks: The task group for loads and exports.
-        length_s: A function that returns the user-chosen duration of the graphs' range, or None.
+        length_s: A function that returns the length of the time range chosen for the graphs, or None for no limit.
         data_range_s: A function that returns the time range of all data.
     """
 
@@ -176,8 +176,8 @@ class TimelinePanel(QWidget):
     def refresh(self) -> None:
         """Start loading new rows in the background. Call this periodically.
 
-        While the panel is hidden, rows are loaded only if a time is selected, because the health headline for that time
-        is derived from them.
+        A hidden panel loads nothing unless the user has selected a past time. In that case, the window's header needs
+        the rows to describe the cluster's health at that time.
         """
         if not self.isVisible() and self._view.navigator.selected is None:
             return

@@ -147,7 +147,10 @@ class RowDelegate(QStyledItemDelegate):
         return left + columns.type
 
     def _node(self, nodes: tuple[str, ...], px: int, available_px: int) -> tuple[str, QColor]:
-        """Return the node column's text and colour. Multiple nodes are shown as a count, as the message names them."""
+        """Return the node column's text and colour.
+
+        Several nodes are shown as a count, because the row's message already lists their names.
+        """
         view = self._view
         theme = view.theme
         if len(nodes) > 1:

@@ -23,9 +23,10 @@ from helios_desktop.qt.widgets.dialogs import Index
 from helios_protocol.timestamps import EpochNs
 
 _MAX_PAINTS: Final = 32
-"""Number of past paints whose visible rows are remembered, to find the row that a delayed click was aimed at.
+"""Number of recent repaints for which the list remembers the visible rows.
 
-Rows are added at most ten times per second, so this is enough for a click that is delayed by `_MAX_DELAY_MS`.
+Rows can shift while a click waits in the event queue, so the click is matched to the rows that the user saw. Rows are
+added at most ten times per second, so this history covers a wait of `_MAX_DELAY_MS`.
 """
 _MAX_DELAY_MS: Final = 3_000
 _OPEN_KEYS: Final = (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space)
@@ -196,7 +197,7 @@ class RowList(QListView):
     def _restore_position(self) -> None:
         """Restore the scroll position after a model change, keeping the selected row visible.
 
-        Qt only preserves the index of the top row.
+        Qt only preserves the top row's index, so inserting rows above it would shift the visible content.
         """
         anchors = self._anchors or []
         self._anchors = None

@@ -245,7 +245,8 @@ def show_tip(widget: QWidget, text: str) -> None:
 def _update_elision_tip(widget: QWidget, before: str, line: str) -> str:
     """Set the tooltip to `line`, unless the widget has a custom tooltip.
 
-    `before` is the previous call's return value. A tooltip that differs from it was set elsewhere and counts as custom.
+    Return the new tooltip, or "" if it was left unchanged. Pass this result as `before` in the next call, which uses it
+    to detect whether other code has set a custom tooltip.
     """
     if widget.toolTip() != before:
         return ""

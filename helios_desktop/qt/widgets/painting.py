@@ -109,7 +109,7 @@ def draw_graph(
         painter: The painter. Its state is preserved.
         area: The rectangle to draw in.
         samples: Pairs of time and value, oldest first. Samples outside `span` are skipped.
-        breaks: The times of the samples that are not connected to the previous sample.
+        breaks: The sample times at which the line restarts after a gap.
         span: The times at the left and the right edge, which must differ. Any unit will do, if all times share it.
         top: The value at the upper edge. The lower edge is 0.
         pen: The pen of the line.

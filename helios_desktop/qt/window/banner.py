@@ -39,7 +39,10 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 _CONFIRMATION_MS: Final = 8_000
-"""Display time of a confirmation. Confirmations expire because they hide timeline rows and may mask a problem."""
+"""Time for which a success message is shown.
+
+The message must expire, because it takes space from the timeline and keeps the banner from showing problems.
+"""
 _MIN_SINGLE_ROW_PX: Final = 1_000
 """Minimum width at which the address field fits beside the message."""
 
@@ -47,12 +50,13 @@ _MIN_SINGLE_ROW_PX: Final = 1_000
 class Banner(QFrame):
     """A row that shows one error, connection problem or confirmation, with buttons for the next step.
 
-    The banner is hidden if there is nothing to report, or if the header already shows the problem. Its text is stable
-    across connection attempts. The owner must connect the buttons `reconnect`, `log_in`, `edit` and `save_as_new`.
+    The banner is hidden if there is nothing to report, or if the header already shows the problem. Retrying a
+    connection does not change the text. The owner must connect the buttons `reconnect`, `log_in`, `edit` and
+    `save_as_new`.
     """
 
     gateways_changed = Signal(str, str)
-    """Emitted with the addresses to add, as typed, and the name of the gateway to remove. One of the two is empty."""
+    """Emitted with `(addresses, "")` to add the gateways that the user typed, or `("", name)` to remove a gateway."""
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()

@@ -43,7 +43,8 @@ class NodeFault(NamedTuple):
         name: The button text.
         tip: The button's tooltip.
         begin: The command that injects the fault, without the node argument.
-        end: The command that clears the fault, without the node argument, or None if the whole network must be healed.
+        end: The command that clears the fault, without the node argument. None if the fault can only be cleared by
+            resetting all network faults.
         key: The name of the node argument: "node", or "nodes" if the command takes a list.
     """
 

@@ -29,7 +29,7 @@ WANTED_ROWS: Final = 10
 _ROWS_BELOW_LANES: Final = 4
 """Number of timeline rows to leave space for when sizing the node lanes.
 
-This is one less than `GOOD_ROWS`, so the lanes may grow at the expense of one timeline row.
+The timeline normally gets `GOOD_ROWS` rows. Reserving one row fewer here gives the lanes more space.
 """
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.36
@@ -95,7 +95,7 @@ def max_lanes_height(height: int, dimensions: Dimensions | None = None) -> int:
 
     Args:
         height: The available height in pixels.
-        dimensions: If given, space is also reserved for the timeline, using this row height.
+        dimensions: The layout sizes used to also reserve a few timeline rows, or None to reserve no timeline space.
     """
     if dimensions is not None:
         height -= _chips_px(dimensions) + _ROWS_BELOW_LANES * dimensions.row
@@ -142,7 +142,8 @@ def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
 def default_heights(available_px: int, wanted: int, dimensions: Dimensions) -> Heights:
     """Return the number and height of the graphs that fit in the graph pane at its default size.
 
-    At most `wanted` graphs are shown. The first plot may shrink so that one more graph fits.
+    At most `wanted` graphs are shown. The plots may be shorter than `fit_graphs` allows if that makes space for another
+    graph.
     """
     total_px = default_graphs_px(available_px, dimensions)
     heights = fit_graphs(total_px, wanted)

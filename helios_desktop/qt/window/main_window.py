@@ -159,7 +159,10 @@ class MainWindow(QMainWindow):
         self._banner.show_error(message)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
-        """Update the alert counts: open alerts in the title, and unseen alerts above the timeline and in the menu."""
+        """Update the alert counts.
+
+        The window title counts the open alerts. The timeline header and the menu count the alerts not yet seen.
+        """
         self._alerts = alerts
         self._count_alerts()
         self.throttle.request_refresh()
@@ -211,7 +214,7 @@ class MainWindow(QMainWindow):
     def request_approval(self, cluster: OpenCluster, new_addresses: Sequence[Address] = ()) -> None:
         """Ask the user to approve sending the cluster's stored secret to new hosts, then connect to them.
 
-        This covers the cluster's unapproved hosts and `new_addresses`. Does not block.
+        The request includes `new_addresses` and any existing hosts that are not approved yet. Does not block.
         """
         self._connect_controller.request_approval(cluster, new_addresses)
 

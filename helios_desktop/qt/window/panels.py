@@ -218,10 +218,12 @@ class Panels(QWidget):
             page.add_action("Add a note…", commands["notes.bookmark"])
 
     def _show_connection(self) -> None:
-        """Open the side panel page that best explains the header's connection status.
+        """Handle a click on the header's connection status button.
 
-        This is the node with the worst connection. If all connections are healthy, it is the last unrecognized message,
-        or else the leader. While history is displayed, navigate back instead.
+        If a connection has a problem, open the details of the worst affected node. Otherwise, open the last
+        unrecognized server message, or the leader's details if there is no such message.
+
+        While the user views history, navigate back instead, because the button describes the live state.
         """
         view = self._view
         if not view.is_present:

@@ -50,8 +50,8 @@ def peak_of(graph: GraphRow) -> Peak:
 def summarize(counts: Mapping[RowKind, int], page: Page, peak: Peak, length_ns: int) -> Headline:
     """Return a headline that summarizes a recording, with secondary facts in its explanation.
 
-    In order of priority, the headline reports outages or the worst notable incident, a gap, a latency spike, or the
-    event counts.
+    The headline reports the outages or the worst incident. If there is no notable incident, it falls back to a data
+    gap, then to a latency spike, and finally to the event counts.
 
     Args:
         counts: The number of rows per kind in the whole timeline.

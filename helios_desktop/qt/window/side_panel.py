@@ -33,7 +33,7 @@ class SidePanel(QFrame):
     Args:
         navigator: Determines which page is open.
         settings: Stores the width that the user selected.
-        beside: The main content on the left, hidden while the panel is open in a window too narrow for both.
+        beside: The main content on the left. If the window is too narrow for both, opening the panel hides it.
 
     Attributes:
         splitter: Holds `beside` and the panel. Put this widget into the layout.

@@ -60,7 +60,7 @@ class StartController:
         self._list_saved_clusters = list_saved_clusters
         self._trash = Trash(host.saved_clusters, host.secrets)
         self._closed_configs: dict[str, ClusterConfig] = {}
-        """Configs of clusters that were open when removed, keyed by saved ID. Used to reconnect on undo."""
+        """Configs of saved clusters that the user removed while connected, by ID, so that *Undo* can reconnect."""
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self._view = view
         self.page = StartPage(view, settings, tasks, host.journals)

@@ -39,7 +39,10 @@ def title_of(name: str, state: ClusterState) -> str:
 
 
 def gateways_text(saved_cluster: SavedCluster) -> str:
-    """Return a saved cluster's address, or a short name if it has several. Tolerates invalid addresses."""
+    """Return a saved cluster's address, or a label such as `gw1:8443 + 2` if it has several.
+
+    Invalid addresses do not raise an error.
+    """
     first, *others = saved_cluster.addresses
     if not others:
         return first
@@ -122,8 +125,9 @@ def phase_text(observer: ObserverState, now_ns: EpochNs) -> tuple[Health, str]:
 def cause_of(observer: ObserverState, now_ns: EpochNs) -> Cause:
     """Return the cause of a connection's problem at `now_ns`. Use `explain` to format it.
 
-    The result is `Cause.NONE` if the connection works, is closed or is being opened, and also if it is open but the
-    gateway no longer responds at all.
+    The result is `Cause.NONE` if the connection works, is closed or is being opened. It is also `Cause.NONE` if an open
+    connection has gone completely silent, because the causes for a missing status all assume that the gateway still
+    answers pings.
     """
     match observer.connection.phase:
         case Phase.BACKOFF | Phase.REJECTED:
@@ -150,10 +154,11 @@ def requires_login(observer: ObserverState) -> bool:
 
 
 def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
-    """Return whether a connection is marked as silent, or has had no status for more than its `stale_after_ns`.
+    """Return whether a connection is marked as silent or its next status message is overdue.
 
-    Any message counts as a status if the status subscription is off, or if the gateway reports its node as down. The
-    result is False for `stale_after_ns` after the subscription was turned on again.
+    The timeout is `observer.stale_after_ns`. No status is expected while the status subscription is off or the gateway
+    reports its node as down, so any message then resets the timeout. Resubscribing starts a grace period of the same
+    length.
 
     Args:
         observer: The state of the connection to one server.
@@ -409,8 +414,11 @@ class ProblemTracker:
 def display_level(state: ClusterState, health: ClusterHealth) -> Health:
     """Return the health level used to colour a cluster in the GUI.
 
-    Unknown health is shown as a problem if all connections are failing, but not if the monitor sees only part of the
-    cluster and that part is working.
+    The result is `health.level`, with these exceptions:
+
+    - `HEALTHY` if only part of the cluster is monitored and that part is working.
+    - `CRITICAL` if the health became unknown during a critical incident that is still open.
+    - `DEGRADED` if the health is unknown because all connections are failing or all monitored nodes were removed.
     """
     if health.is_partial:
         return Health.HEALTHY

@@ -20,8 +20,10 @@ def severity_name(severity: Severity) -> str:
 def incident_symbol(incident: Incident) -> str:
     """Return the name of an incident's symbol in `icons.SHAPES`.
 
-    Below warning severity, the name is "star" if there is a new leader, otherwise "dot". At warning or above,
-    it is "cross" if the incident is critical or voters were lost, otherwise "warning".
+    - "cross": a critical incident, or a warning in which the cluster lost voters.
+    - "warning": any other warning.
+    - "star": a less severe incident that resulted in a new leader.
+    - "dot": any other incident.
     """
     if incident.severity < Severity.WARNING:
         return "dot" if incident.new_leader is None else "star"
@@ -55,7 +57,7 @@ def origin_text(event: Event, server: str) -> str:
 def happened_text(event: Event, style: TimeStyle) -> str:
     """Describe when an inferred event happened, such as "It happened between … and …".
 
-    The result is "" for an event that a server reported, unless its earliest possible time (`after_ns`) is known.
+    Return "" if the event was reported by a server and has no lower time bound (`after_ns`).
     """
     if event.after_ns == event.at_ns:
         return f"It happened at {time_text(event.at_ns, style, digits=3, with_zone=True)}."

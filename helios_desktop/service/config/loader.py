@@ -61,7 +61,7 @@ class LoadedConfig:
 
         Args:
             path: The section and the key.
-            option: The key's command line option. It is returned if there is neither an override nor a file.
+            option: The key's command line option. Used instead of `[section] key` if there is no configuration file.
         """
         if override := self.overrides.get(path):
             return override
@@ -74,8 +74,8 @@ class LoadedConfig:
 
         Args:
             path: The section and the key.
-            message: User-facing message. Prefixed with the file and line, unless there is no file or the key is
-                overridden.
+            message: User-facing message. The configuration file's name and line are prepended, if a file is in use and
+                no option or environment variable overrides the key.
         """
         if self.file is None or path in self.overrides:
             return ConfigError(message)

@@ -22,7 +22,10 @@ def check_config(loaded: LoadedConfig) -> None:
 
 
 def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) -> None:
-    """Raise `ConfigError` if others could log in with the demo passwords, add accounts, or read the traffic.
+    """Raise `ConfigError` if serving with this configuration would be insecure.
+
+    For example, the account file must not be writable by other users. A gateway that is reachable from the network
+    needs its own accounts, since the demo passwords are public, and either TLS or a reverse proxy.
 
     Args:
         loaded: The configuration to check.

@@ -47,7 +47,7 @@ def workload_of(clusters: Mapping[str, ObservedCluster], overload: OverloadContr
 
     Args:
         clusters: At least one cluster, by name. The heartbeat URL comes from the first cluster's alert settings.
-        overload: Controller for the clusters' throttle. Runs as a workload task.
+        overload: The controller that slows polling under overload. The workload runs it in the background.
     """
     health = RecorderHealth(clusters, overload)
     first = next(iter(clusters.values()))
@@ -74,7 +74,8 @@ async def open_clusters(
     Args:
         settings: The [cluster] section, with the sources and the NATS address.
         environment: Environment variables containing passwords and tokens.
-        access: Connection options applied to every cluster. Files that are not usable yet are tolerated.
+        access: Connection options applied to every cluster. An unusable certificate or secret file is only logged,
+            because it is read again later.
         address: This recorder's listening `HOST:PORT`, which forms part of its identity in NATS.
         throttle: Throttle that slows polling under overload, or None to disable throttling.
 

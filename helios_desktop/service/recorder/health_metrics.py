@@ -87,8 +87,10 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
 def _ongoing_causes(incident: Incident) -> dict[str, Severity]:
     """Map the cause of each of an incident's ongoing faults to its severity.
 
-    Brief slowness is capped at NOTICE. Faults that have ended are excluded, because an incident stays open until the
-    cluster is stable, so even a momentary fault would otherwise trigger a Prometheus alert.
+    A fault that only reports a brief slowdown has at most NOTICE severity.
+
+    Faults that have ended are excluded. The incident stays open until the cluster is stable again, so including them
+    would let even a momentary fault trigger a Prometheus alert.
     """
     urgency = find_urgency(incident, incident.active_ns).severity
     slow_causes = {name for name, rule in RULES.items() if rule.is_slowness}

@@ -16,9 +16,10 @@ _log = logging.getLogger(__name__)
 async def send_heartbeats(
     url: Callable[[], str], is_ready: Callable[[], bool], sleep: Callable[[float], Awaitable[object]] = asyncio.sleep
 ) -> None:
-    """Send a heartbeat after each full period in which the gateway was ready and a URL was set. Runs until cancelled.
+    """Send a heartbeat every `PERIOD_S` seconds while the gateway is ready and a URL is set. Runs until cancelled.
 
-    No heartbeat is sent at startup, since that would make a crash-looping gateway appear healthy.
+    The gateway must stay ready for a full period before the first heartbeat. Otherwise, a crash-looping gateway would
+    appear healthy.
 
     Args:
         url: Returns the current heartbeat URL, or "" if none is set.

@@ -99,16 +99,19 @@ def reload_alert_settings(clusters: Iterable["ObservedCluster"], file: SettingsF
 
 @dataclasses.dataclass(frozen=True, slots=True)
 class MonitoringChanged(Interruption):
-    """A notice that this recorder starts (`is_watched`) or stops monitoring a cluster that it shares over NATS.
+    """Notice that this recorder has started or stopped monitoring a cluster that it shares over NATS.
 
-    Until the first such notice, listeners should assume that the cluster is monitored.
+    `is_watched` is True for a start. Until the first notice, listeners should assume that the cluster is monitored.
     """
 
     is_watched: bool
 
 
 class _ObservationStream(Stream):
-    """Raw observation stream for clients that run the reducer themselves. Clients backfill gaps from the history."""
+    """Stream of raw observations for clients that compute the cluster state themselves.
+
+    Clients fetch any observations that they missed from the recorded history.
+    """
 
     can_resume = False
 
@@ -133,7 +136,8 @@ class ObservedCluster:
     """`ClusterBackend` for a real cluster. Call `run` to start monitoring and recording.
 
     Helios protocol clients receive each node's self-reported status, and the events that the monitor received or
-    inferred. Clients subscribed to `MAIN_NODE` receive the main node's data and leader changes.
+    inferred. Clients subscribed to `MAIN_NODE` receive leader changes and the data of the node that `main_node`
+    selects, normally the leader.
 
     Args:
         config: The cluster's name, addresses and credentials.
@@ -210,7 +214,7 @@ class ObservedCluster:
         def on_failure(error: Exception, pause_s: float) -> None:
             """Replace the failed monitor with a placeholder that only reports the error.
 
-            The placeholder keeps ticking, so that an alert about the failure can fire.
+            The placeholder still produces periodic clock ticks, so that an alert about the failure can fire.
             """
             nonlocal idle_task
             idle = Monitor(self._config, now_ns=time.time_ns)
@@ -260,7 +264,8 @@ class ObservedCluster:
     def main_node(self) -> str:
         """Return the default node for clients that do not request a specific node.
 
-        This is the leader if it is reporting its status. Otherwise, reporting members are preferred over other members.
+        This is the leader if it is reporting its status. Otherwise, it is the first reporting member by name, or the
+        first member if none is reporting.
         Returns "" if no members are known.
         """
         leader = self._state.health.leader
@@ -313,7 +318,7 @@ class ObservedCluster:
     def latency(self, node: str) -> Latency | None:
         """Return the node's last reported RPC latency, or None if there are no current samples.
 
-        For a node that cannot report RPC latency, return the result of `measured_latency`.
+        For a node that cannot report RPC latency, derive the statistics from the monitor's measurements instead.
         """
         observer = self._observer(node)
         if observer is None:
@@ -397,7 +402,10 @@ class ObservedCluster:
         )
 
     def overview(self) -> dict[str, Any] | None:
-        """Return the result of `Overview.describe` with the recorder's `problems`, or None without a monitor."""
+        """Return the web page's data, or None if no monitor is running.
+
+        The format is that of `Overview.describe`, plus a `problems` key that describes the recorder's own problems.
+        """
         if self._monitor is None:
             return None
 

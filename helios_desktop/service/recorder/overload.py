@@ -28,15 +28,16 @@ _STEP: Final = 0.25
 _HEADROOM_CPU_SHARE: Final = 0.7
 """CPU usage, as a fraction of one core, below which throttling can be reduced without waiting.
 
-The value leaves headroom for two throttle steps, because the second is taken before the first has any effect.
+Each reduction raises CPU usage, but only after a delay. A second reduction can happen during that delay, so the
+threshold leaves enough spare CPU for two.
 """
 _STEP_DOWN_S: Final = 5.0
 _FIRST_HOLD_S: Final = 10.0
 _MAX_HOLD_S: Final = 640.0
 _RELAPSE_S: Final = 60.0
-"""Period after reducing the throttle in which renewed lag means that the reduction has failed.
+"""Trial period after throttling is reduced.
 
-Each failure quadruples the delay before the next reduction.
+If the event loop lags again within this period, the controller waits four times as long before the next reduction.
 """
 _ADVICE: Final = "Give it a core of its own, or divide the clusters among more recorders."
 SLOWED: Final = (
@@ -54,7 +55,8 @@ class OverloadController:
 
     Attributes:
         throttle: The throttle to pass to the monitors.
-        problem: `SLOWED`, `OVERLOADED`, or "" if there is no problem.
+        problem: A user-facing warning, or "". It is `SLOWED` while polling is throttled, and `OVERLOADED` if even
+            maximum throttling is not enough.
     """
 
     def __init__(self) -> None:

@@ -34,8 +34,8 @@ class ClusterReadiness:
     """A snapshot of the recorder's readiness checks and health data for one cluster.
 
     Attributes:
-        checks: Failure message (free of secrets) for each check, or "" if it passes. Inapplicable checks are omitted,
-            so this is empty for clusters assigned to other recorders.
+        checks: The failure message of each applicable check, or "" if it passes. Messages contain no secrets. No checks
+            apply to a cluster that is assigned to other recorders.
         due: Number of pending notifications per configured channel.
         slowdown: Multiplier applied to the normal polling interval.
         health: The cluster's health. May be stale while the cluster is not being observed.

@@ -15,7 +15,7 @@ _RECENT_NS: Final = 30 * NS
 
 
 class LeaderStateChange(StateChange, frozen=True, gc=False):
-    """A `state_change` telling clients that follow the leader that `node_id` has gained or lost leadership."""
+    """A `state_change` message for `MAIN_NODE` subscribers, reporting that `node_id` gained or lost leadership."""
 
     node_id: str
 
@@ -102,8 +102,8 @@ def measured_snapshot(state: ClusterState, observation: Observation) -> tuple[st
         observation: The observation that was just received, of any kind.
 
     Returns:
-        The member's ID and the body, or None without a new snapshot. Only the duration is measured for the snapshot
-        itself. Index, term and size are the member's values at the time of the observation.
+        The member's ID and the body, or None without a new snapshot. The metrics only give the snapshot's duration, so
+        its index, term and size are approximated by the member's current values.
     """
     observer = state.observers.get(observation.observer)
     if observer is None or observer.node is None:

@@ -192,7 +192,7 @@ class AccountDatabase:
         Args:
             username: The account to update.
             old: The hash that the password was checked against. The update is skipped if it has since changed.
-            new: The hash with the current parameters.
+            new: The replacement hash, computed with the current hashing parameters.
         """
         with self._locked_connection() as connection:
             connection.execute("UPDATE account SET hash = ? WHERE username = ? AND hash = ?", (new, username, old))
@@ -431,7 +431,10 @@ class AccountFile:
             return []
 
     async def save_login(self, username: str, address: str) -> None:
-        """Record a user's login from `address` (a `rate_key`) in a worker thread. Errors are logged, not raised."""
+        """Record a user's login in a worker thread. Errors are logged, not raised.
+
+        `address` is the client's IP address, as returned by `rate_key`.
+        """
         try:
             await asyncio.to_thread(self._database.save_login, username, address)
         except AccountFileError as error:

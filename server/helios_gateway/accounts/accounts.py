@@ -122,7 +122,7 @@ class Account:
 
 
 class LoginFailure(enum.Enum):
-    """Reason for a failed login. Clients can only distinguish BUSY from the other reasons."""
+    """Reason for a failed login. Clients get the same response for WRONG and DISABLED."""
 
     WRONG = enum.auto()
     """The user is unknown, or the password is wrong."""
@@ -147,7 +147,7 @@ class Accounts(Protocol):
         """Return the saved logins as (username, address) pairs, oldest first. Blocks, and never raises."""
 
     async def save_login(self, username: str, address: str) -> None:
-        """Record a user's login from `address`, a client IP address as returned by `rate_key`.
+        """Record that a user logged in from `address`, which is the `rate_key` of the client's IP address.
 
         Does nothing for accounts that exist only in memory. Never raises.
         """

@@ -33,7 +33,8 @@ _MAX_TOKEN_LENGTH: Final = 2048
 _KEEP_EXPIRED_S: Final = 60.0
 """Retention period for expired sessions.
 
-An unknown session counts as revoked, so removing a session immediately would close its sockets with the wrong reason.
+A session that cannot be found is treated as revoked. Keeping an expired session for a while lets its WebSockets be
+closed as expired rather than as revoked.
 """
 _log = logging.getLogger(__name__)
 RevocationListener = Callable[[Collection[str]], None]
@@ -140,7 +141,11 @@ class _JwtClaims(msgspec.Struct, frozen=True):
 
 @dataclass(slots=True)
 class _LoginSession:
-    """Server-side session state. Only the refresh token numbered `refresh_count` is valid."""
+    """Server-side state of a login session.
+
+    Refresh tokens are numbered consecutively. `refresh_count` is the number of the newest token, which is the only
+    valid one.
+    """
 
     account: Account
     refresh_count: int = 0
@@ -188,7 +193,8 @@ class AuthService:
     async def log_in(self, username: str, password: str) -> LoginResponse | LoginFailure:
         """Check a password, and start a session.
 
-        At `max_sessions`, the least recently refreshed session of the user with the most sessions is evicted.
+        If there are already `max_sessions` sessions, the user who has the most loses their least recently refreshed
+        session.
 
         Returns:
             The access token and the refresh token, or the reason for the failure.
@@ -204,9 +210,11 @@ class AuthService:
     def refresh(self, refresh_token: str) -> LoginResponse | None:
         """Exchange a refresh token for a new access token and a new refresh token.
 
+        The session is revoked instead if the account has changed, or if the token was already used, which indicates
+        theft (RFC 9700 §4.14.2).
+
         Returns:
-            The tokens, or None if the refresh token is unknown or expired. If the refresh token was used before (RFC
-            9700 §4.14.2) or the account has changed, the result is None too, and the session is revoked.
+            The new tokens, or None if the refresh token is unknown or expired, or the session was revoked.
         """
         sid, _, rest = refresh_token.partition(".")
         count, _, _ = rest.partition(".")

@@ -46,7 +46,10 @@ _PROXY_HEADERS: Final = frozenset(
         "x-remote-ip",
     }
 )
-"""Headers that proxies add and clients do not send, besides those starting with `_PROXY_HEADER_PREFIX`."""
+"""Headers that show that a request came through a proxy.
+
+Headers that start with `_PROXY_HEADER_PREFIX` are matched separately.
+"""
 
 
 def header_token(request: web.Request) -> str:

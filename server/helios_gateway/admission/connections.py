@@ -43,7 +43,8 @@ Without it, an attacker who reconnects rapidly could evict every client before t
 _MAX_GRACE_CONNECTIONS: Final = 4
 """Maximum number of unauthenticated connections that an address may hold and still get the eviction grace period.
 
-When the gateway is full, new clients wait for a grace period to end, so one address could otherwise delay everyone.
+When the gateway is full, a new client has to wait until another connection can be evicted. Without this limit, one
+address could delay everyone by filling the gateway with connections that are still in their grace period.
 """
 _CAPACITY_POLL_S: Final = 0.01
 
@@ -60,8 +61,8 @@ class Connections:
         is_proxied: Whether the connections come from a proxy, in which case per-address limits do not apply.
 
     Attributes:
-        surplus: Maximum number of connections accepted per event loop iteration, and of lingering rejected connections.
-            Both use file descriptors beyond the connection limit.
+        surplus: A cap on the file descriptors used beyond the connection limit. At most this many connections are
+            accepted per event loop iteration, and at most this many rejected connections stay open for their response.
     """
 
     def __init__(
@@ -84,7 +85,9 @@ class Connections:
         return len(self._slots)
 
     async def admit(self, client: socket.socket, host: str) -> Slot | bytes:
-        """Apply the limits to a new connection from the IP address `host`. May wait for a grace period to end.
+        """Apply the connection limits to a new connection from the IP address `host`.
+
+        If the gateway is full, this may wait until another connection is old enough to be evicted.
 
         Returns:
             A slot to pass to `connect`, or an HTTP response to pass to `reject`.
@@ -286,7 +289,7 @@ class _Acceptor:
     asyncio's own server reports a TLS connection only after its handshake, so it cannot limit pending handshakes.
 
     Args:
-        connections: Applies the limits. Handshakes use the request header timeout.
+        connections: Applies the connection limits. Its timeout for request headers also applies to TLS handshakes.
         server: Handles the requests.
         tls: The TLS context, or None for plain HTTP.
     """
@@ -343,7 +346,7 @@ class Port:
     Args:
         app: The application that handles the requests.
         host: The address to listen on.
-        port: The port number. 0 selects a free port at the first `open`, and keeps it.
+        port: The port number. If 0, the first `open` picks a free port, and later calls reuse that port.
         connections: Applies the limits to new connections.
         tls: The TLS context, or None for plain HTTP.
 

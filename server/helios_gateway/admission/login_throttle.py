@@ -24,14 +24,16 @@ This matches the number of hashing threads. Further attempts wait in the queue, 
 can still throttle them.
 """
 _MAX_GUESSING_ADDRESSES: Final = 20
-"""Size of a user's budget for failed logins from new addresses, as a multiple of `Limits.login_free`.
+"""Multiplier that limits password guessing against one user from many addresses.
 
-Once the budget is exhausted, that user's logins are throttled for all new addresses.
+A user's failure budget is this value times `Limits.login_free`. It is shared by all addresses from which the user has
+never logged in, and all of them are throttled once it is exhausted.
 """
 _SUSPECT_S: Final = 86_400.0
 """Time for which an address is considered suspect after a failed login.
 
-A suspect address cannot use the half of a user's failure budget that is reserved for addresses without failures.
+Suspect addresses can use up only half of the failed logins allowed per user. The other half is reserved, so that the
+real user can still log in from a new address during an attack.
 """
 _KNOWN_ADDRESS_RELOAD_S: Final = 1.0
 
@@ -46,8 +48,8 @@ class LoginThrottle:
     """Login throttle shared by all ports of a gateway.
 
     An address is *known* for a user once they have logged in from it, and stays known across restarts. Attackers cannot
-    lock a user out of a known address: only failures for that user and address count, and known addresses have a
-    separate queue.
+    lock a user out of a known address: logins from it are throttled only by that user's failures at that address, and
+    wait in a separate queue.
 
     A new address gets a few free attempts, shared across all usernames. Each user's total failures from new addresses
     are also limited, to prevent distributed dictionary attacks. Half of that budget is reserved for addresses with no

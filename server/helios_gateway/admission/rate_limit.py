@@ -79,7 +79,8 @@ class RateLimiter(Generic[K]):
         Args:
             key: The sender of the request.
             now_s: The current time, from the same monotonic clock in all calls.
-            reserve: The part of the burst that this request cannot use, in requests.
+            reserve: The burst capacity to keep free for other requests. For example, with a burst of 10 and a reserve
+                of 4, this request is limited as if the burst were 6.
         """
         bucket = self._buckets.get(key)
         if bucket is None:
@@ -133,7 +134,7 @@ class FailureBackoff(Generic[K]):
     """Exponential backoff per key, such as an address.
 
     Args:
-        policy: The backoff schedule. A key resets after `longest_s` without failures once its delay has ended.
+        policy: The backoff schedule. A key's failure count is reset `policy.longest_s` after its last delay ends.
         max_keys: Maximum number of tracked keys. The key that failed least recently is evicted first.
     """
 

@@ -12,8 +12,9 @@ class Slot:
 
     Attributes:
         peer: The `rate_key` of the TCP peer.
-        address: The client's `rate_key`. Behind a proxy, it equals `peer` until a request names the client.
-        since_s: The monotonic time at which the connection was accepted or last lost its protection.
+        address: The client's `rate_key`. Behind a proxy, it equals `peer` until a request's X-Forwarded-For header
+            identifies the client.
+        since_s: The monotonic time at which the connection was accepted or last became evictable again.
         is_busy: Whether a request is in progress.
     """
 

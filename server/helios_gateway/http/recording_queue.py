@@ -10,7 +10,10 @@ from weakref import WeakValueDictionary
 MAX_PER_LOGIN: Final = 4
 MAX_PER_USER: Final = 16
 MAX_REQUESTS: Final = 64
-"""Concurrent request limits. A request counts until its response is sent, because it holds a temporary file."""
+"""Maximum number of concurrent download requests across all users.
+
+A request counts until its response is sent, because it holds a temporary file until then.
+"""
 WAIT_S: Final = 45.0
 """Maximum wait in the queue. Shorter than the default 60 s timeout of reverse proxies."""
 TURN_S: Final = 10.0
@@ -26,7 +29,7 @@ class QueueFullError(Exception):
 class RecordingQueue:
     """Fair queue for recording downloads: round-robin across users, and across each user's sessions.
 
-    A request holds `admitted` until its response is sent, and `turn` while its file is being created.
+    Wrap the whole request in the `admitted` context manager, and the creation of its file in `turn`.
     """
 
     def __init__(self) -> None:
@@ -53,7 +56,7 @@ class RecordingQueue:
 
     @asynccontextmanager
     async def turn(self, username: str, sid: str, cluster: str) -> AsyncIterator[None]:
-        """Wait for the request's turn to create its file, and hold the turn for at most `TURN_S`.
+        """Wait until the request may create its file, then block other requests for at most `TURN_S` seconds.
 
         Args:
             username: The user who sent the request.

@@ -48,7 +48,7 @@ _CHUNK_BYTES: Final = 64 * 1024
 _CREATE_S: Final = 120.0
 _SEND_S: Final = 600.0
 _STALLED_S: Final = 30.0
-"""Timeouts for creating a recording download, sending the whole file, and sending a single chunk."""
+"""Timeout for sending one chunk of a recording download, which detects clients that have stopped reading."""
 
 
 class RevokeRequest(msgspec.Struct, frozen=True, gc=False, forbid_unknown_fields=True):

@@ -26,7 +26,11 @@ RejectionReason = Literal[
 ]
 AbuseReason = Literal["message_rate", "message_size", "subscribe_rate", "malformed"]
 ResumeOutcome = Literal["whole", "gone", "other_boot"]
-"""Result of a resume request. "gone" means that the missed messages are no longer buffered."""
+"""Result of a reconnecting client's request for the messages that it missed.
+
+"whole" means that all were replayed, "gone" that some are no longer buffered, and "other_boot" that the gateway has
+restarted since.
+"""
 
 
 @dataclass(slots=True)

@@ -86,7 +86,8 @@ def _counter_by_label(
 ) -> Metric:
     """Return a counter with one series per label value.
 
-    Each value of the Literal type `labels` is initialized to 0, so that `rate()` does not miss the first increment.
+    `labels` is an optional Literal type that lists the possible label values. Their series start at 0, so that
+    Prometheus's `rate()` does not miss the first increment.
     """
     family = CounterMetricFamily(f"helios_gateway_{name}", description, labels=[label])
     for value, count in (dict.fromkeys(get_args(labels), 0) | dict(counts)).items():

@@ -34,8 +34,8 @@ class CallbackRunner:
         """Call the function, or wait for the call already in progress.
 
         Returns:
-            The return value or the raised exception. After `TIME_LIMIT_S`, a `TimeoutError`; a later result is
-            discarded, because it would be stale.
+            The function's result, or the exception that it raised. If the call exceeds `TIME_LIMIT_S`, a
+            `TimeoutError` is returned instead, and the eventual result is discarded as stale.
         """
         running = self._running
         if running is None or running.done():

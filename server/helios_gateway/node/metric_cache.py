@@ -8,7 +8,7 @@ from helios_protocol.messages import MAX_METRICS, labelled_name
 
 
 class MetricCache:
-    """Thread-safe cache of up to `MAX_METRICS` series, keyed by name and labels as in a client."""
+    """Thread-safe cache of up to `MAX_METRICS` series, each identified by its metric name and labels."""
 
     def __init__(self) -> None:
         self._lock = threading.RLock()  # a signal handler may publish too

@@ -87,7 +87,10 @@ def status(view: NodeView) -> Status:
 
 
 def _rest_status(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, Any]:
-    """Return the status in the Go gateway's nested format, except that followers also name their leader."""
+    """Return the status in the Go gateway's nested format.
+
+    Unlike the Go gateway, this includes the leader's ID even if the node is a follower.
+    """
     addresses = {view.id: view.address} | {peer.id: peer.address for peer in view.peers}
     return {
         "node": StatusNode(view.id, view.role, view.term),

@@ -53,9 +53,10 @@ _CLOCK_JUMP_NS: Final = 500_000_000
 class SimulationClock:
     """Mapping from simulated time to wall-clock time that accounts for speed changes, pauses and steps.
 
-    Interpolates between points at which both times are known. The result is never in the future and never before
-    the cluster started. A given time always maps to the same result, except while a step is computed and after
-    hundreds of speed changes.
+    The clock stores (simulated time, wall-clock time) points and interpolates between them. The result is never in the
+    future and never before the cluster started. Converting the same time again normally gives the same result. It can
+    differ while a step is still being computed, or once old points have been evicted, which takes hundreds of speed
+    changes.
 
     Args:
         simulated_s: The simulated time of the first point.
@@ -90,14 +91,13 @@ class SimulationClock:
             del self._wall_ns[1 : _MAX_CLOCK_POINTS // 2]
 
     def resume(self, wall_ns: EpochNs) -> None:
-        """Detect and record a wall-clock jump. Call this before each simulation step.
+        """Detect and record a wall-clock jump, such as a system suspend. Call this before each simulation step.
 
-        After a jump, such as a system suspend, simulated times from now on are mapped from `wall_ns`. Earlier ones keep
-        their wall-clock times.
+        A jump shifts the wall-clock times of later events only. Earlier events keep their timestamps.
 
         Args:
-            wall_ns: The time from which the simulation continues. Nothing changes if it is close to the time of the
-                last `advance`.
+            wall_ns: The wall-clock time at which the step starts. It counts as a jump if it differs from the time of
+                the last `advance` by more than `_CLOCK_JUMP_NS`.
         """
         if abs(wall_ns - self._now_ns) > _CLOCK_JUMP_NS:
             self.add_point(self._now_s, self._now_ns)
@@ -135,8 +135,8 @@ class SimulatedCluster:
         simulation: The simulation to advance and serve.
         now_ns: Returns the wall-clock time.
         speed: Simulated seconds per second.
-        since_ns: A wall-clock time in the past at which the simulation starts. It is then paused until `catch_up`
-            reaches the current time. None starts now.
+        since_ns: A wall-clock time to backdate the start to, or None to start now. A backdated simulation stays paused
+            until the caller has fast-forwarded it to the current time with `catch_up`.
         description: A one-line description, printed at startup.
 
     Attributes:

@@ -76,7 +76,8 @@ class Client:
             grace_s: The connection is aborted if it is still open after this time.
 
         Returns:
-            The code and the encoded reason of the first call. No close frame is sent here.
+            The code and the encoded reason for the close frame, which the caller must send. Repeated calls return the
+            values from the first call.
         """
         if self.closing is None:
             self.closing = code, reason.encode()[:_MAX_REASON_BYTES].decode(errors="ignore").encode()

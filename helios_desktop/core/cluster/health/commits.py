@@ -16,7 +16,11 @@ BUSY_GAP_NS: Final = 8 * NS // 5  # heuristic: one write per second, allowing fo
 MAX_GAP_NS: Final = 30 * NS
 """Gap between writes beyond which the cluster is considered idle. The value is an arbitrary round number."""
 PAUSE_NS: Final = 9 * NS // 2
-"""Write pause that is abnormal for a busy cluster: one gateway status period, minus a margin for early arrival."""
+"""Time without a commit that is abnormal for a busy cluster.
+
+A busy cluster shows new commits in every status, which a gateway sends every 5 s. The value is slightly lower because a
+status may arrive early.
+"""
 
 
 def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
@@ -30,7 +34,7 @@ def is_busy(evidence: Evidence, advances: Sequence[WriteProgress]) -> bool:
 
 
 def was_busy_at(evidence: Evidence, at_ns: EpochNs) -> bool:
-    """Return whether the cluster was busy until at least shortly before `at_ns`."""
+    """Return whether the cluster was writing frequently, with a write at most three status periods before `at_ns`."""
     advances = evidence.state.writes.advances
     return is_busy(evidence, advances) and at_ns - advances[-1].at_ns <= 3 * evidence.capabilities.status_period_ns
 

@@ -46,7 +46,7 @@ class ComparedData(NamedTuple):
 
 
 def comparisons(state: ClusterState) -> dict[int, ComparedData]:
-    """Return the recent comparisons of the members' data hashes, keyed by `DataHash.comparison`, oldest first.
+    """Return the recent comparisons of the members' data hashes, keyed by sequence number, oldest first.
 
     The last comparison may still lack the hashes of some members.
     """

@@ -16,7 +16,10 @@ from helios_desktop.core.model.member_report import MemberStatus, Role, Sourced
 from helios_protocol.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
-"""Duration for which a data loss is reported. It is fixed because no report can show that a loss is resolved."""
+"""Time for which a data loss remains visible.
+
+A timeout is needed because servers never report anything that would mark a data loss as resolved.
+"""
 
 
 def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
@@ -58,9 +61,10 @@ def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
 
 
 def _stored_progress(status: MemberStatus) -> int:
-    """Return the member's revision if it has one, otherwise its highest index.
+    """Return a number that shows how much data the member has stored.
 
-    The last log index is included because a restarted member keeps its log but commits nothing until the next write.
+    Use the revision if there is one, otherwise the larger of the commit index and the last log index. The commit index
+    alone is not enough, because a restarted member keeps its log but commits nothing until the next write.
     """
     if status.revision is not None:
         return status.revision

@@ -15,9 +15,9 @@ from helios_protocol.timestamps import NS, EpochNs
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # heuristic: the 2 s metrics polling interval, plus a margin
 _LAST_COMMIT_NS: Final = 2 * NS
-"""Maximum time by which a commit can appear to follow the peer response that enabled it.
+"""Grace period after a peer's last response in which a commit may still be based on that response.
 
-The value allows for contact times being reported in whole seconds.
+It allows for contact times being reported in whole seconds.
 """
 _FIRST_SYNC_NS: Final = 60 * NS
 """Grace period before an empty new member counts as partitioned, allowing for a snapshot transfer."""
@@ -33,8 +33,8 @@ class PeerContact(Struct, frozen=True, gc=False):
         silent_ns: Time without the expected messages, as of the report.
         contact_ns: Lower bound on the last message's arrival time, or None if no message is known.
         observation: The member's report.
-        hung_ns: Portion of `silent_ns` since the peer last refused a request. Equal to `silent_ns` if it never did, and
-            0 while it is refusing requests.
+        hung_ns: Time for which requests to the peer have been hanging rather than refused. It is at most `silent_ns`,
+            and is reset to 0 by each refusal.
     """
 
     is_lost: bool | None
@@ -61,7 +61,8 @@ class Evidence:
         measured: Reports with a current measurement, by node ID. Their status may be stale.
         voters: IDs of the voting members.
         quorum: Number of voters needed for a majority.
-        is_half_enough: Whether the servers can elect and commit with one voter fewer than `quorum`.
+        is_half_enough: Whether these servers accept exactly half of the votes, such as 2 of 4, instead of a true
+            majority.
         is_partial: Whether the member list may be incomplete.
         cut_off_ns: Time without peer contact after which a member that still reports to the monitor counts as
             partitioned rather than slow.
@@ -221,7 +222,8 @@ class Evidence:
     def is_cut_off(self, node: str) -> bool:
         """Return whether the member's missing links indicate that it is partitioned, not that its peers are down.
 
-        This is the case if all links are down, or the missing links outnumber the peers without current metrics.
+        A peer that still sends metrics is not down. The member therefore counts as partitioned if it has lost more
+        links than there are peers without metrics. It also does if it has lost every link.
         """
         peers = self._started_peers(node)
         unmeasured_peers = sum(not self.measurements(peer) for peer in peers)
@@ -286,8 +288,8 @@ class Evidence:
     def is_connecting(self, node: str | None = None) -> bool:
         """Return whether the monitor's first attempt to connect to a member may still be pending.
 
-        Connecting can take many seconds, and other members are only tried after the second status of the first
-        member. Always False without `Capabilities.lists_servers`.
+        The monitor discovers the other members only after the first server has sent two statuses, and connecting to
+        them can take many seconds. Always False if the servers do not support discovery (`Capabilities.lists_servers`).
 
         Args:
             node: The member's ID, or None for any member.
@@ -309,8 +311,8 @@ class Evidence:
     def is_watched(self, node: str) -> bool:
         """Return whether the monitor is connected to the member's own server, or is trying to connect.
 
-        A server's node ID is unknown until it responds. Members without an observer therefore also count if there are
-        enough failing, unidentified servers to account for all of them.
+        A server's node ID is unknown until it responds. If there are at least as many failing, unidentified servers as
+        members without a known server, those servers are assumed to belong to those members.
         """
         nameless = sum(observer.node is None and observer.is_failing for observer in self.state.active_observers)
         return node in self.observers or nameless >= len(self.state.members) - len(self.observers)
@@ -325,8 +327,7 @@ class Evidence:
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether too few voters remain to elect or commit if `voters` of them are unavailable.
 
-        The count must include voters that are already down: it is subtracted from all voters. With `is_half_enough`,
-        one voter fewer than `quorum` suffices.
+        `voters` is the total number of unavailable voters, including any that are already down.
         """
         needed_voters = self.quorum - 1 if self.is_half_enough else self.quorum
         return len(self.voters) - voters < needed_voters
@@ -350,8 +351,8 @@ class Evidence:
             within_ns: A lost peer still counts as in contact if it has been silent for at most this long.
 
         Returns:
-            True if the leader has contact with a quorum. False if it has lost the quorum, unless
-            `commits_without_majority` is true. None if the contact with too many peers is unknown.
+            True if the leader has contact with a quorum. False if it has lost the quorum and has not been seen to
+            commit without one. None if the contact with too many peers is unknown.
         """
         contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
         lost = sum(
@@ -366,7 +367,8 @@ class Evidence:
         """Return whether `node` is a leader that has committed entries while it had no contact with a majority.
 
         Raft forbids this, so True indicates a faulty server. A silent peer that still follows `node` counts as in
-        contact. Always False if the status has a revision, as with etcd.
+        contact. Always False for servers that report a revision, such as etcd, because a revision also advances when
+        old commits are applied.
         """
         status = self.status(node)
         contacts = self.contacts(node)

@@ -17,7 +17,8 @@ def is_unconfigured(report: MemberReport) -> bool:
 def is_waiting_to_join(state: ClusterState, observer: ObserverState) -> bool:
     """Return whether a node is outside the cluster, so that its term, data and member list must be ignored.
 
-    An unlisted node that has peers and a leader is not waiting: the known member list may be the outdated one.
+    A node that has peers and a leader counts as part of the cluster even if it is missing from the monitor's member
+    list, because that list may be out of date.
     """
     report = observer.report
     if observer.node in state.members or report.status is None or observer.capabilities.lists_servers:

@@ -13,7 +13,7 @@ from helios_desktop.core.model.member_report import MemberReport, Role
 from helios_protocol.timestamps import NS, EpochNs
 
 ELECTION_NS: Final = 10 * NS
-"""Maximum time for a follower to detect leader loss. Go followers took up to 8 s in our tests."""
+"""Maximum time for a follower to detect leader loss. The Go implementation of Helios took up to 8 s in our tests."""
 
 
 class Leadership(Struct, frozen=True, gc=False):
@@ -37,10 +37,13 @@ class Leadership(Struct, frozen=True, gc=False):
 def find_leadership(evidence: Evidence) -> Leadership:
     """Determine the cluster's leader and term from the members' reports.
 
-    Leadership claims are checked in descending term order, and the first claimant that has not been deposed and may be
-    able to commit wins. If a claimant cannot commit but a majority follows in its term, a leader exists, but is
-    identified only if `gets_no_responses` applies. Otherwise, the followers' reports are used, and `exists` is None if
-    they are inconclusive.
+    Members that claim to be leader are checked first, highest term first. A claim is accepted unless the member has
+    been deposed or is known to be unable to commit.
+
+    If the member cannot commit but a majority still follows in its term, the result says that a leader exists. It names
+    the member only once the followers' responses are overdue (`gets_no_responses`).
+
+    If no claim holds, leadership is inferred from the followers' reports, and may be unknown.
     """
     voters = {node: observer for node, observer in evidence.valid_observers.items() if node in evidence.voters}
     leaderless = set(filter(evidence.has_no_leader, voters))
@@ -196,8 +199,8 @@ def _find_named_leader(evidence: Evidence) -> Leadership | None:
 def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
     """Return whether a follower has heard from its leader more recently than the monitor has.
 
-    Followers keep reporting a dead leader until their election timeout, which can take many seconds. The check passes
-    if the leader itself is reporting, or the follower has no contact data.
+    Followers keep reporting a dead leader until their election timeout, which can take many seconds. Returns True
+    without comparing times if the leader itself is reporting, or if the follower reports no contact times.
     """
     contact = evidence.contacts(follower).get(leader)
     observer = evidence.observers.get(leader)

@@ -27,7 +27,10 @@ With etcd, it takes 6 to 8 s to count a member's peer links.
 _CONTACT_AGE_NS: Final = 2 * NS
 """Maximum age of contact data when it is reported: one metrics polling interval."""
 _REPLACED_WITHIN: Final = 3
-"""Number of missed leader statuses within which a failover is expected. Later elections are treated as unrelated."""
+"""Time within which peers should notice and replace a failed leader, as a multiple of its status's lifetime.
+
+A later election is treated as unrelated to the failure.
+"""
 _NO_REPORT: Final = MemberReport()
 
 
@@ -37,8 +40,8 @@ class MemberFacts:
     Args:
         node: A key of `evidence.state.members`.
         evidence: The valid reports.
-        leadership: The result of `find_leadership`.
-        silent: The member's entry in `silent_servers`, if any.
+        leadership: The cluster's current leader and term.
+        silent: Details of how the member's server stopped responding, if it has.
 
     Attributes:
         observer: The member's own server, if known.
@@ -95,9 +98,9 @@ class MemberFacts:
 
     @property
     def seems_to_hang(self) -> bool:
-        """Whether the member, if it is not participating, is likely to be hung rather than partitioned.
+        """Whether a hang, typically on disk I/O, would explain the loss of this member better than a partition.
 
-        That is the case if link metrics are available and show no partition. The usual cause of a hang is disk I/O.
+        True if the servers report link metrics, and those show no partition.
         """
         return self.evidence.capabilities.reports_measurements and not self.evidence.is_cut_off(self.node)
 
@@ -156,7 +159,7 @@ class MemberFacts:
     def later_leader_ns(self) -> float:
         """Time at which a leader emerged in a term later than the member's, or infinity if none has.
 
-        Based on that leader's report, or on commits in the later term.
+        The time comes from the new leader's own report, or from a commit in its term.
         """
         evidence = self.evidence
         own_term = self.report.term
@@ -389,7 +392,12 @@ class MemberFacts:
 
     @property
     def is_following(self) -> bool:
-        """Whether the member follows the leader, in cases where no confirmation from the leader is expected."""
+        """Whether the member's own status is enough to show that it follows the leader.
+
+        A follower may receive heartbeats but be unable to respond, so the leader normally has to confirm it. That is
+        skipped if links can only fail in both directions at once, as in etcd, or if the leader does not report on its
+        peers.
+        """
         evidence = self.evidence
         leadership = self.leadership
         status = self.status
@@ -404,7 +412,10 @@ class MemberFacts:
 
     @property
     def _is_vote_unconfirmed(self) -> bool:
-        """Whether the member has an unrecognized role, is needed for a quorum, and no commit confirms that it votes."""
+        """Whether it is unclear if this member votes, although the quorum depends on it.
+
+        This happens if its role is unrecognized and no commit has shown that it votes.
+        """
         unknown = self.evidence.with_other_role
         is_needed = self.node in unknown and self.evidence.lacks_quorum_without(len(unknown))
         return is_needed and is_commit_overdue(self.evidence)
@@ -444,7 +455,11 @@ class MemberFacts:
 
     @property
     def has_process_ended(self) -> bool:
-        """Whether the member's own process refuses connections, and no peer report could show it to be running."""
+        """Whether the member's process appears to have exited, because it keeps refusing the monitor's connections.
+
+        This is a fallback for when its peers cannot report on it. A gateway's refusals do not count, because a gateway
+        can be down while its node is up.
+        """
         evidence = self.evidence
         observer = self.observer
         if observer is None or not (observer.is_refused and observer.capabilities.is_own_process):
@@ -559,12 +574,14 @@ def is_any_back(lost: Mapping[str, EpochNs], evidence: Evidence) -> bool:
 
 
 def refusing_majority(evidence: Evidence) -> list[str]:
-    """Return the sorted node IDs of voters whose refused connections show that the quorum is lost.
+    """Find the voters whose refused connections show that the quorum is lost.
+
+    The quorum is lost if every voter refuses connections. If only some do, they may be refusing just the monitor, so
+    they count only if their peers have lost them too. In addition, no member may be reporting, and the remaining voters
+    must be too few for a quorum.
 
     Returns:
-        All voters, if all refuse connections. Otherwise the refusing voters that their peers have also
-        stopped reaching, if no member has a valid report and the rest cannot form a quorum. In any other
-        case, an empty list.
+        The sorted node IDs, or an empty list if the refusals do not show a loss of quorum.
     """
     refusing_voters = {}
     for node, observer in evidence.observers.items():
@@ -587,10 +604,10 @@ def refusing_majority(evidence: Evidence) -> list[str]:
 
 
 def _find_link_reporter(evidence: Evidence) -> str | None:
-    """Return the ID of a member whose link count shows that the members without metrics are unreachable.
+    """Return the ID of a member whose metrics confirm that the silent members are unreachable, or None.
 
-    Every member with current metrics must be missing at least as many links as there are started members without
-    metrics. Otherwise, return None.
+    Metrics give only the number of missing peer links. If two started members send no metrics, for example, every other
+    member must be missing at least two links.
     """
     measured = [node for node in evidence.observers if evidence.measurements(node)]
     absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())

@@ -1,6 +1,6 @@
 """Track cluster membership by reconciling the members' lists.
 
-The lists may disagree, and a single list is never enough to remove a majority immediately.
+The lists may disagree. If most members vanish from just one list, they are not removed immediately.
 """
 
 from collections.abc import Mapping
@@ -39,7 +39,7 @@ def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
 def forget_old_changes(state: ClusterState) -> ClusterState:
     """Expire member changes older than `KEPT_CHANGES_NS`.
 
-    A "dropped" change is kept for as long as its node is in `state.members`.
+    An unconfirmed removal (a "dropped" change) does not expire while its node is still a member.
     """
     changes = tuple(
         change
@@ -53,7 +53,8 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
     """Apply a pushed membership change to the member list, and record it in `changes`.
 
     Args:
-        state: Returned unchanged if it already reflects the change, has no members yet, or would exceed `MAX_MEMBERS`.
+        state: The cluster state. It is returned unchanged if it already reflects the change, has no members yet, or
+            would exceed `MAX_MEMBERS`.
         change: The membership change that a server pushed.
         observation: The message, whose arrival time is used as the time of the change.
     """
@@ -78,8 +79,8 @@ def after_member_list(
     """Update the known members from the member list of one observer.
 
     The leader's list replaces the known members. Other members may lag behind, so only changes from their own previous
-    list are applied. A change is reported only if the observer's own list changed: a new leader may omit a member just
-    because only its predecessor applied the addition (wire.md §4).
+    list are applied. A difference is reported as a change only if this observer's own list changed. Otherwise, a new
+    leader that never learned of an added member would appear to have removed it (wire.md §4).
 
     Args:
         state: The state with the members known so far.

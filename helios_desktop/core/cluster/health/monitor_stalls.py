@@ -13,8 +13,8 @@ from helios_protocol.timestamps import NS, EpochNs
 _LATE_NS: Final = NS + NS // 8
 """Interval between ticks above which the monitor counts as stalled.
 
-Ticks are normally one second apart. The margin is the smallest delay that is ever attributed to a member, so a shorter
-stall cannot be mistaken for a slow member.
+Ticks are normally one second apart. Stalls of less than 125 ms are harmless, because a member is never reported as slow
+for a delay that short.
 """
 _ASLEEP_NS: Final = 3 * NS
 """Interval between ticks above which the monitor counts as having been suspended.
@@ -22,9 +22,9 @@ _ASLEEP_NS: Final = 3 * NS
 In a longer gap, an etcd status could arrive and expire before any tick evaluated it.
 """
 _NAP_NS: Final = 30 * NS
-"""Longest suspension of the monitor after which earlier findings still count as new.
+"""Longest pause between ticks for which data received during the pause is still treated as current.
 
-macOS App Nap delays timers, which looks like a short suspension. The value is three times that delay.
+macOS App Nap delays timers by about 10 s, which looks like a short suspend. The limit is three times that delay.
 """
 
 
@@ -82,8 +82,8 @@ def awake_since_ns(state: ClusterState) -> EpochNs:
 def fresh_since_ns(state: ClusterState) -> EpochNs:
     """Return the cutoff time from which findings and statuses count as new.
 
-    This is normally the time of the last tick, or 0 before the first. If that tick followed a suspend of up to 30 s, it
-    also covers the missed ticks, so the cutoff is just after the suspend started.
+    This is normally the time of the last tick, or 0 before the first. If the monitor has just resumed from a suspend of
+    up to 30 s, the cutoff is the start of the suspend, so that data from the missed ticks is included.
     """
     tick_ns = state.last_tick.received_ns if state.last_tick else 0
     sleep = state.last_sleep

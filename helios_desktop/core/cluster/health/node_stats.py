@@ -29,7 +29,7 @@ def collect_nodes(
     Args:
         evidence: The valid reports.
         leader: The current leader. If None, lags and latencies are unknown.
-        members: The health of each member, by ID. A lost member does not keep its last known lag.
+        members: The health of each member, by ID. Used to discard the last known lag of lost members.
     """
     state = evidence.state
     observers = observers_by_node(state.observers.values())
@@ -98,7 +98,8 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
 def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[int | None, int | None]:
     """Return the member's replication lag in committed entries, and the time of the underlying report.
 
-    The lag is based on the leader's match index, or on the member's own status if that is as recent as the leader's.
+    The lag normally comes from the leader's match index. The member's own recent status is used instead if it shows
+    that the member has caught up, or if there is no match index.
     """
     leader_status = evidence.status(leader_report.node or "")
     own_status = evidence.status(node)

@@ -42,9 +42,10 @@ from helios_protocol.timestamps import NS
 _REGULAR_WRITES: Final = 3
 """Minimum number of writes within `MAX_GAP_NS` for a cluster to count as active. Idle clusters have one or two."""
 _MAX_UNSEEN_NS: Final = 60 * NS
-"""Maximum gap between writes in two different terms for an election outage to be inferred between them.
+"""Maximum gap between two writes that can be attributed to an election.
 
-The value is a heuristic.
+Writes in different terms imply an election between them, which is recorded as an outage if the gap is at most this
+long. The value is a heuristic.
 """
 
 
@@ -56,7 +57,7 @@ class _OutageFacts:
         previous_end_ns: End time of the last outage, or 0 if there is none or it is ongoing.
         is_unconfirmed: Whether writes appear stopped, but unobserved members may still have a quorum.
         is_down: Whether the reporting members currently cannot write, even if only because of an election.
-        new_term: Term of a completed election not yet covered by an outage, or 0.
+        new_term: Term of a completed election whose outage has not been recorded yet, or 0 if there is none.
     """
 
     def __init__(self, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool) -> None:
@@ -93,7 +94,7 @@ class _OutageFacts:
 
     @property
     def min_pause_ns(self) -> int:
-        """Minimum time after a busy cluster's last write for an unchanged status to indicate a pause."""
+        """Minimum time without a write before a busy cluster counts as having paused."""
         return min(BUSY_GAP_NS, self.period_ns // 2)
 
     @property
@@ -157,8 +158,8 @@ def update_outages(
 
     Args:
         evidence: The valid reports, and the state with the outages so far.
-        leadership: The result of `find_leadership`.
-        verdict: The result of `evaluate_writes`.
+        leadership: The cluster's current leader and term.
+        verdict: The current write availability.
         is_elected: Whether an election has just ended, which implies an outage, however short.
     """
     facts = _OutageFacts(evidence, leadership, verdict, is_elected=is_elected)
@@ -242,8 +243,8 @@ def _with_retroactive_changes(facts: _OutageFacts) -> tuple[Outage, ...]:
 def _has_ended_unseen(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether writes resumed during a period without data.
 
-    Always False if the outage consists of refused writes. A full database still accepts deletions, so progress does not
-    show that it has recovered.
+    Always False if the cluster was refusing writes, as it does when its database is full. It still accepts deletions
+    then, so new commits do not show that it has recovered.
     """
     has_written = outage.began_ns.latest < facts.no_data_until_ns == facts.history.since_ns
     return has_written and not outage.is_refused
@@ -287,7 +288,10 @@ def _do_commits_show_election(facts: _OutageFacts) -> bool:
 
 
 def _begin_with_silence(facts: _OutageFacts) -> Outage:
-    """Create an outage that starts when too many members became unresponsive, or at a busy cluster's last write."""
+    """Create an outage for a cluster in which too many members have stopped responding.
+
+    If the cluster was busy, the outage starts at its last write. Otherwise, it starts when the members went silent.
+    """
     silent_ns = facts.verdict.silent_ns
     was_busy = was_busy_at(facts.evidence, silent_ns)
     if was_busy:
@@ -351,8 +355,8 @@ def _is_begin_seen(facts: _OutageFacts) -> bool:
 def _has_late_write(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether a write was observed after the assumed start of a leaderless outage.
 
-    This applies only while the outage has no confirmed duration. The write is then attributed to the old leader, so the
-    outage may have started later than assumed.
+    Such a write is attributed to the old leader, so the outage may have started later than assumed. Always False once
+    reports have confirmed some downtime.
     """
     is_undated = outage.is_leaderless and not outage.shortest_ns
     return is_undated and any(advance.at_ns > outage.began_ns.latest for advance in facts.advances)
@@ -373,7 +377,7 @@ def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
 
 
 def _certainty(outage: Outage, facts: _OutageFacts) -> Certainty:
-    """Return the outage's overall certainty. New outages default to `PROVED` unless the reports are inconclusive."""
+    """Return how certain it is that writes were down, given the outage so far and the current reports."""
     if facts.verdict.is_probably_stopped:
         is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
         return Certainty.SUSPECTED if is_only_silence else Certainty.PROBABLE
@@ -441,10 +445,11 @@ def _end_with_write(outage: Outage, advance: WriteProgress, facts: _OutageFacts)
 
 
 def _election_until_ns(since_ns: int, advance: WriteProgress, facts: _OutageFacts) -> int:
-    """Return the time up to which a retroactively detected election is known to have blocked writes, or 0.
+    """Return the latest time at which an election is known to have blocked writes, or 0 if unknown.
 
-    Clients may also have paused, so a status without progress counts only if it came just before the new term or shows
-    uncommitted entries.
+    This is for elections that were only noticed after they ended. A lack of commits is not enough, because the clients
+    may have been idle. A status therefore counts only if it came just before the new term, or shows uncommitted
+    entries.
     """
     evidence = facts.evidence
     statuses = [status for node in evidence.valid_observers for status in statuses_of(evidence, node)]
@@ -476,7 +481,8 @@ def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
 def _has_leader_again(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether an election can be considered over without a confirming write.
 
-    A busy cluster is expected to write soon, so it needs stronger evidence.
+    In an idle cluster, a new leader is enough. A busy cluster should confirm its recovery with a write soon, so without
+    one, a member must have remained a follower for several timeouts.
     """
     is_elected = _has_working_leader(outage, facts) or _has_new_term_committed(outage, facts)
     return _has_stable_follower(outage, facts) or (is_elected and not outage.was_busy_before)

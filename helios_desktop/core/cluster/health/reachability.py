@@ -17,9 +17,10 @@ from helios_protocol.timestamps import NS
 
 
 def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, MemberHealth]:
-    """Return each member's role and reachability by ID. Labels are added later from the findings.
+    """Return each member's role and reachability by ID.
 
-    Unlike `assess_member`, this keeps a member marked as lost until its recovery is reported or cannot be observed.
+    Unlike `assess_member`, this keeps a member marked as lost until a report shows that it has recovered. The mark is
+    also cleared if the monitor has no way to see a recovery.
     """
     silent = silent_servers(evidence)
     current_health = {
@@ -43,8 +44,8 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
     """Preserve a member's lost state and failure time until there is evidence of recovery.
 
-    The state is also cleared if a recovery could not be observed, because no member is reporting or this member is not
-    monitored.
+    If this member is not monitored or no member is reporting, such evidence cannot arrive. The lost state is then not
+    preserved.
     """
     before = evidence.state.health.members.get(member.id)
     if before is None or not before.is_lost:
@@ -57,7 +58,7 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
 
 
 def _is_unreported(member: MemberHealth, evidence: Evidence) -> bool:
-    """Return whether there are no reports about a member, even though the monitor would detect its recovery."""
+    """Return whether nothing is known about a member, although it is monitored and other members are reporting."""
     is_silent = member.id not in evidence.valid_observers and not evidence.measurements(member.id)
     would_be_seen = bool(evidence.valid_observers) and evidence.is_watched(member.id)
     return is_silent and member.reachability is Reachability.UNKNOWN and would_be_seen

@@ -17,13 +17,13 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
     Without a leader, a peer that reports on `node` may itself be partitioned:
 
     - If `node` has a valid report, the peer qualifies only if it gets responses from other members and `node` does not.
-    - Otherwise, it qualifies if `node` is already lost or is monitored directly, or if its peers failed independently
-      of each other (see `_has_independent_peer_failures`).
+    - Otherwise, any peer qualifies if `node` is already lost or is monitored directly. Failing that, the peer's links
+      must have failed at different times or in different ways, which rules out its own partition.
 
     Args:
         node: The ID of the member to check.
         evidence: The valid reports.
-        leadership: The result of `find_leadership`.
+        leadership: The cluster's current leader and term.
     """
     if leadership.leader in evidence.valid_observers:
         return "" if leadership.gets_no_responses else leadership.leader
@@ -44,7 +44,8 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 def _has_independent_peer_failures(reporter: str, evidence: Evidence) -> bool:
     """Return whether a member's peers failed in different ways or, for a leader, at different times.
 
-    A partitioned member instead loses all peers at once, and even stops getting refusals from peers that were down.
+    If so, the peers are at fault. A member that is itself partitioned loses all peers at once and in the same way: even
+    peers that used to refuse its connections go silent.
     See the recordings `go-only-leader-watched` and `go-only-leader-watched-and-cut-off`.
     """
     precision_ns = evidence.capabilities.status_period_ns + NS  # a refusal only has its report's timestamp

@@ -25,7 +25,13 @@ _RECONNECT_NS: Final = STARTUP_NS + 30 * NS  # the monitor waits at most 30 s be
 
 
 class _Downtime(NamedTuple):
-    """Period in which a voter or the quorum was unavailable, starting between `earliest_ns` and `since_ns`."""
+    """Period in which a voter or the quorum was unavailable.
+
+    Attributes:
+        earliest_ns: Earliest possible start time.
+        since_ns: Latest possible start time.
+        until_ns: End time.
+    """
 
     earliest_ns: EpochNs
     since_ns: EpochNs

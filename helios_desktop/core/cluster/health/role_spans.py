@@ -16,7 +16,11 @@ MAX_ROLE_SPANS: Final = 500
 MAX_REMOVED: Final = 32
 """Maximum number of removed nodes whose role history is kept, to limit the state's size."""
 _CONFIRMED_WITHIN_NS: Final = 15 * NS
-"""Maximum time by which a loss is backdated. A member that was unknown for longer may have been working unobserved."""
+"""Maximum time by which the start of a member's failure is backdated.
+
+When a member is confirmed as lost, the preceding period of unknown reachability is marked as lost too. If that period
+was longer than this, the member may have been working for part of it.
+"""
 
 Spans = tuple[RoleSpan, ...]
 

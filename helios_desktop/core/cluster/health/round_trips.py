@@ -16,9 +16,10 @@ from helios_desktop.core.model.observation import Observation
 from helios_protocol.timestamps import NS, EpochNs
 
 _SLOW_MS: Final = 250.0
-"""Minimum threshold for a slow round trip. Matches the slow log sync threshold, since a round trip includes a sync.
+"""Round-trip time below which a link never counts as slow.
 
-Healthy Go nodes on a busy machine often exceeded 100 ms.
+It equals the threshold for a slow log sync, because each round trip includes a sync. 100 ms would be too low: healthy
+nodes of the Go implementation often exceeded it on a busy machine.
 """
 _TIMES_FASTEST: Final = 4  # heuristic: relative to the link's best time, so that long-distance links are not flagged
 _ALWAYS_SLOW_MS: Final = 350.0
@@ -27,14 +28,17 @@ _ALWAYS_SLOW_MS: Final = 350.0
 Shorter times can be normal between continents, so they count only if the link used to be much faster.
 """
 MIN_DURATION_NS: Final = 5 * NS // 2
-"""Minimum duration of slow round trips, or of recovery from packet loss. Filters out isolated spikes."""
+"""Time for which round trips must stay slow to be reported, which filters out isolated spikes.
+
+A link must also be free of failures for this long before its packet loss counts as over.
+"""
 _HALF_OF_SAMPLES: Final = 50
 _MIN_SLOW: Final = 2  # a busy leader sends a hundred requests during a single stall
 _MAX_DELAY_NS: Final = 10 * NS  # heuristic: the delay with a 200 ms heartbeat and no writes
 _MIN_LOSSY: Final = 4
-"""Minimum number of partially failing intervals that indicates packet loss.
+"""Minimum number of report intervals with both failed and successful requests that indicates packet loss.
 
-A brief partition produces only two such intervals, one at each end.
+It must be more than two, because a brief partition produces one such interval when it starts and one when it ends.
 """
 
 
@@ -141,8 +145,8 @@ def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
 def is_fast(intervals: Sequence[Interval], below_ms: float) -> bool:
     """Return whether the typical round trip of a link is known to be below `below_ms` in the last two intervals.
 
-    `intervals` are one follower's, from `find_intervals`. With fewer than 50 responses in total, the median is not
-    current, and the result is False.
+    `intervals` are one follower's, from `find_intervals`. The server's median covers its last 100 requests. If the
+    intervals contain fewer than 50 responses, it mostly reflects older requests, so the result is False.
     """
     is_current = sum(interval.answered for interval in intervals) >= _HALF_OF_SAMPLES
     return is_current and all(0 < interval.typical_ms < below_ms for interval in intervals[-_MIN_SLOW:])

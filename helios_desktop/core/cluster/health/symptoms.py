@@ -73,8 +73,13 @@ def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
 def is_behind(evidence: Evidence, node: str) -> bool:
     """Return whether the member is slow to apply committed entries, according to its last three statuses.
 
-    Either each status has a backlog of at least `MIN_BACKLOG` entries and 0.15 s of work (0.05 s if writes are already
-    slow), or an entry remained unapplied until the next status twice in a row. Always False with fewer statuses.
+    A member is behind in either of two cases:
+
+    - All three statuses show a backlog of at least `MIN_BACKLOG` entries that would take 0.15 s or more to apply.
+      While writes are already slow, 0.05 s is enough, to avoid flapping.
+    - Twice in a row, an entry that was committed in one status is still unapplied in the next.
+
+    Always False with fewer than three statuses.
     """
     statuses = statuses_of(evidence, node)[-3:]
     if len(statuses) < 3 or statuses[-1].applied_index is None:
@@ -89,8 +94,8 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 def is_starved(evidence: Evidence, node: str) -> bool:
     """Return whether a member appears CPU-starved, with both status and metrics delayed by at least `STARVED_MS`.
 
-    A slow disk or an overload delays only one of the two. To allow for the monitor's own link, the threshold is raised
-    by `_RETRANSMISSION` times the fastest other member's round-trip time, which is capped at `MAX_GEOGRAPHIC_RTT_MS`.
+    A slow disk or an overload delays only one of the two. Packet loss on the monitor's own network could delay both, so
+    the threshold is raised by a few round trips, as measured to the fastest other member.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
@@ -119,7 +124,8 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 def recent_measurements(evidence: Evidence, node: str) -> list[Measurement]:
     """Return the member's recent measurements, oldest first, or an empty list if the latest is stale.
 
-    The window is `REQUEST_TIMEOUT_NS` plus `MEASUREMENT_VALID_NS`, scaled by the polling slowdown factor.
+    The list goes back `REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS`, or proportionally further if polling has been slowed
+    down.
     """
     since_ns = evidence.now_ns - evidence.scale_duration(REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
@@ -142,8 +148,8 @@ def has_write_backlog(evidence: Evidence, node: str) -> bool:
 def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     """Estimate the mean wait time in seconds for writes submitted to `nodes`, using Little's law.
 
-    The result is 0 if no entries are applied, or too few writes were pending in the last three measurements: each total
-    must reach `MIN_WAITING`, and the median must exceed one write per node.
+    The estimate is the number of pending writes over the last three measurements, divided by the apply rate. Return 0
+    if nothing is being applied, or if so few writes are pending that they may simply be in flight.
     """
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
     complete = [member_counts for member_counts in counts if len(member_counts) == 3]
@@ -158,7 +164,8 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 def slow_wait_s(evidence: Evidence) -> float:
     """Return the `waiting_s` threshold for slow writes, in seconds.
 
-    The threshold is 0.5 s plus two baseline round trips between members, which any write via a follower requires.
+    The threshold is 0.5 s plus two baseline round trips between members. Even in a healthy cluster, a write sent to a
+    follower takes those two round trips.
     """
     # Round trips first measured after writes slowed down already include the delay, so they cannot be the baseline.
     history = evidence.state.writes
@@ -192,9 +199,10 @@ def keeps_failing(evidence: Evidence, node: str) -> bool:
 
 
 def stuck_since_ns(evidence: Evidence, node: str) -> int:
-    """Return the time since which the member's commit index has been unchanged.
+    """Return the time of the oldest retained status that has the member's current commit index.
 
-    The result goes back only as far as the retained statuses. It is 1 if the member has no valid status.
+    If the member has no valid status, return 1 (just after the epoch) to mean "long ago". The caller reserves 0 for
+    "never".
     """
     statuses = statuses_of(evidence, node)
     return unchanged_statuses(statuses, "commit_index")[-1].at_ns if statuses else 1
@@ -228,7 +236,7 @@ def why_blocked(evidence: Evidence, node: str) -> str:
 def _may_be_normal_election(evidence: Evidence, node: str) -> bool:
     """Return whether a member lost its leader so recently that a normal election may still be in progress.
 
-    This only applies to members that would report the election's result promptly.
+    Always False unless the member pushes role changes or is polled often enough to show the result promptly.
     """
     observer = evidence.observers[node]
     blocked_ns = evidence.scale_duration(BLOCKED_NS)

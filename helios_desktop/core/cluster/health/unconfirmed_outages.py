@@ -1,7 +1,7 @@
 """Retract unconfirmed outages, and restore them if evidence arrives later.
 
-A suspected outage may have affected only the gateways. The nodes may also have been frozen, however, so a retraction
-does not imply that writes worked.
+When gateways go silent, the monitor suspects an outage even though the nodes behind them may be fine. Retracting the
+outage only means that there is no evidence for it: the nodes could still have been frozen.
 """
 
 from typing import Final
@@ -31,10 +31,10 @@ def withdraw_unconfirmed_outages(
     Only outages in open incidents are considered, because closed incidents are immutable.
 
     Args:
-        state: The state containing the result of `update_outages`.
+        state: The state with its outages already updated for this evaluation.
         evidence: The valid reports.
-        leadership: The result of `find_leadership`.
-        verdict: The result of `evaluate_writes`.
+        leadership: The cluster's current leader and term.
+        verdict: The current write availability.
     """
 
     def is_unsupported(outage: Outage) -> bool:

@@ -32,7 +32,7 @@ from helios_protocol.timestamps import NS
 
 _MIN_IDLE_NS: Final = 5 * NS  # heuristic: shorter pauses are not worth reporting, even without a baseline
 _SUSPICIOUS_NS: Final = 600 * NS
-"""Period after regular writes stop during which the pause may be a stall.
+"""Time after regular writes stop during which the monitor suspects a stall rather than an idle cluster.
 
 In this period, the cluster is reported as idle only if metrics show that no writes are pending. The value is an
 arbitrary round number.
@@ -65,8 +65,8 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     def is_blocked_here(self) -> bool:
         """Whether writes appear blocked to this monitor, without confirmation that the whole cluster is affected.
 
-        Either all responding members are blocked while the others could form a quorum, or no write has been
-        seen since an outage started.
+        For example, every member that responds is blocked, but the members that the monitor cannot reach could still
+        form a quorum. Also true if no write has been seen since an outage started.
         """
         return self.name in ("blocked_here", "still_blocked")
 
@@ -152,7 +152,10 @@ class _WriteFacts:
 
     @cached_property
     def is_too_early_to_tell(self) -> bool:
-        """Whether one or two writes have only just started waiting, so the disk may be slow rather than hung."""
+        """Whether it is too early to tell a slow disk from a hung one.
+
+        True if only one or two writes are pending, and they have only just started waiting.
+        """
 
         def has_begun_to_wait(measurements: Sequence[Measurement]) -> bool:
             has_waited_throughout = all(measurement.pending and measurement.since_ns for measurement in measurements)
@@ -194,7 +197,8 @@ class _WriteFacts:
     def is_outage_ongoing(self) -> bool:
         """Whether a sustained outage shows no evidence of recovery: no write, leader or stable follower.
 
-        The follower role alone is not enough: a Go node holds it for an election timeout after starting or voting.
+        The follower role alone is not enough: in the Go implementation, a node that has just started or voted reports
+        itself as a follower for one election timeout, even without a leader.
         """
         evidence = self.evidence
         outage = evidence.last_outage
@@ -260,9 +264,10 @@ class _WriteFacts:
 
     @property
     def stalled_since(self) -> bool:
-        """Whether an ongoing outage started after the last write, so that the write is outdated as evidence.
+        """Whether writes have stalled since the last observed write, which then no longer shows that they work.
 
-        The outage must be a recently confirmed stall, or a member that claims leadership must be blocked.
+        This requires an ongoing outage that started after that write. In addition, either recent reports must confirm
+        the stall, or a member that claims to be leader must be blocked.
         """
         evidence = self.evidence
         advances = self.history.advances
@@ -336,9 +341,9 @@ class _WriteFacts:
 
     @property
     def sees_only_followers(self) -> bool:
-        """Whether the last write was in the latest term, and only followers report from that term.
+        """Whether the latest term has had a write, but all members that report from that term are followers.
 
-        This applies only to servers whose followers never name their leader.
+        Always False if followers name their leader in their statuses.
         """
         observers = self.evidence.valid_observers.values()
         term = max(observer.report.latest_term or 0 for observer in observers)
@@ -353,7 +358,7 @@ class _WriteFacts:
 
     @cached_property
     def wrote_just_now(self) -> bool:
-        """Whether the latest statuses showed a write. This evidence expires sooner if there is no leader."""
+        """Whether the latest statuses showed a write. If there is no leader, the write must be more recent to count."""
         period_ns = self.evidence.capabilities.status_period_ns if self.has_working_leader else 0
         return self.quiet_ns <= period_ns + self.evidence.scale_duration(2 * NS) and not self.has_paused
 
@@ -399,10 +404,10 @@ class _WriteFacts:
 
     @property
     def awaits_quorum(self) -> bool:
-        """Whether unresponsive members caused a probable outage, and a quorum has not reported since.
+        """Whether a probable outage is still open, and fewer than a quorum of voters are reporting.
 
-        Members also stop counting as unresponsive during a reconnect or when their address is removed. Neither is a
-        recovery.
+        Checking for unresponsive members is not enough. A member loses that label without recovering while the monitor
+        reconnects, or when its address is removed.
         """
         evidence = self.evidence
         outages = evidence.state.outages
@@ -502,8 +507,8 @@ def evaluate_writes(evidence: Evidence, leadership: Leadership, members: Mapping
 
     Args:
         evidence: The valid reports.
-        leadership: The result of `find_leadership`.
-        members: The result of `assess_members`.
+        leadership: The cluster's current leader and term.
+        members: Each member's role and reachability, by ID.
     """
     facts = _WriteFacts(evidence, leadership, members)
     row = next(row for row in _VERDICTS if row.holds(facts))

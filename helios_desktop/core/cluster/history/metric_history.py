@@ -1,4 +1,7 @@
-"""Record time series for a bounded subset of custom metrics. Current values of all metrics are in the state."""
+"""Record time series for a limited number of custom metrics.
+
+The remaining metrics have no history, but their latest values are still available in `ClusterState`.
+"""
 
 import math
 from collections.abc import Collection, Mapping, Sequence
@@ -124,7 +127,11 @@ def _sample(
 
 
 def _wanted_names(state: ClusterState, ranked_names: Sequence[str]) -> set[str]:
-    """Return the metrics to sample, up to the limit: first `ranked_names`, then the others in the order sent."""
+    """Return the names of up to `history_limit` metrics to sample.
+
+    `ranked_names` take priority. Any remaining capacity is filled with other metrics, in the order the servers sent
+    them.
+    """
     present: dict[str, object] = {}
     for observer in state.observers.values():
         present |= current_metrics(state, observer)
@@ -178,10 +185,10 @@ def _add_delay(store: SeriesStore, state: ClusterState, observer: ObserverState,
 def _add_total(
     store: SeriesStore, state: ClusterState, observer: ObserverState, key: SeriesKey, total: SentMetric
 ) -> None:
-    """Record a counter sample.
+    """Record a sample of a counter's total.
 
-    If the gateway resent the value, its age is unknown and would distort the rate, so it is stored in a separate
-    segment of the series.
+    A value that the gateway resent is of unknown age, so a rate computed from it would be wrong. Such a value is
+    separated from the regular samples by a break in the series.
     """
     is_resent = total.at_ns == observer.resent_ns
     history = store.get(key)
@@ -196,7 +203,7 @@ def _add_total(
 
 
 def _drop_oldest(store: SeriesStore, names: set[str], limit: int) -> None:
-    """Limit the history of metrics that are no longer sampled to the `limit` most recent metrics.
+    """Evict the history of metrics that are no longer sampled, except for the `limit` most recent ones.
 
     `names` are the metrics that are still sampled. Without a limit, a server that keeps sending new names would make
     the store grow without bound.

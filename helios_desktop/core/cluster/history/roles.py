@@ -44,8 +44,8 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
         term: The leader's term, if known.
         until_ns: The end time, or `state.now_ns` if ongoing.
         is_known: Whether the leader, or the absence of one, is confirmed.
-        outage: For a leaderless period, the outage whose confirmed part it covers. Its `text` is the duration to
-            display.
+        outage: For a leaderless period, the corresponding outage. The interval covers only the time that was certainly
+            leaderless, so display `outage.text` as the duration.
         is_blind: Whether the leader is unknown because no server sent a status.
     """
 
@@ -76,7 +76,8 @@ def role_intervals(spans: Spans, now_ns: EpochNs) -> tuple[RoleInterval, ...]:
 def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
     """Return the leadership history up to `state.now_ns`, oldest first, including leaderless and unknown periods.
 
-    The uncertain edges of an outage count as unknown, since a leader may have existed before any server reported it.
+    An outage's start and end are only known approximately: a new leader, for example, may exist before any server
+    reports it. Only the confirmed part of an outage counts as leaderless, and the rest counts as unknown.
     """
 
     def end_ns(until_ns: int | None) -> int:
@@ -153,10 +154,9 @@ def _uncertain_ends(
 
 
 def kept_since_ns(state: ClusterState) -> EpochNs | None:
-    """Return the time from which the state's leaderships, no-data spans and outages are complete.
+    """Return the time before which the leadership history may be incomplete, or None if nothing was evicted.
 
-    Returns:
-        None if none of these lists has reached `MAX_SPANS`, so nothing was dropped.
+    The state keeps only the latest `MAX_SPANS` entries in each of `leaderships`, `blind_spans` and `outages`.
     """
     starts_ns = [spans[0].since_ns for spans in (state.leaderships, state.blind_spans) if len(spans) >= MAX_SPANS]
     if len(state.outages) >= MAX_SPANS:

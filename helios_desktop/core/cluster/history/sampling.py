@@ -27,9 +27,9 @@ from helios_protocol.timestamps import NS
 from helios_protocol.topics import Topic
 
 _CATCH_UP_NS: Final = 300 * NS
-"""Time for which a node below a previously reported commit index counts as catching up.
+"""Lookback window for the highest reported commit index. A node below that index is considered to be catching up.
 
-The limit is needed because the node may never catch up after a data loss.
+Older reports are ignored because, after a data loss, the node may never reach their index.
 """
 _REGULAR: Final[tuple[SeriesKind, ...]] = ("rpc", "peer", "round_trip", "commit_rate", "measured")
 
@@ -139,7 +139,11 @@ def _add_latency(
 
 
 def _sample_ranges(store: SeriesStore, before: ClusterState, after: ClusterState, observation: Observation) -> None:
-    """Sample min/avg/max latency for servers without percentiles, using one server at a time."""
+    """Record min/avg/max latency for RPC types that have no percentiles.
+
+    Only the server selected by `_find_range_reporter` is sampled. When the selection changes, the previous server's
+    series are ended.
+    """
     old_observer = before.observers.get(observation.observer)
     observer = after.observers.get(observation.observer)
     latency = None if observer is None else observer.report.latency
@@ -196,7 +200,10 @@ def _add_lags(store: SeriesStore, before: ClusterState, after: ClusterState) -> 
 
 
 def _add_measured(store: SeriesStore, state: ClusterState, observer: ObserverState, at_ns: int) -> None:
-    """Record a sample for each rule-defined graph. These series exist for followers too."""
+    """Record a server's current value for each graph in `GRAPHS`, whatever its role.
+
+    If the server is the leader, also record its round-trip time to each peer.
+    """
     if not observer.report.measurements:
         return
 
@@ -236,9 +243,10 @@ def _add_commit_rate(store: SeriesStore, state: ClusterState, before: ObserverSt
 
 
 def _slow_valid_s(interval_ns: int) -> float | None:
-    """Return the time in seconds for which a sample stays valid if its server reports only every `interval_ns`.
+    """Return an extended validity period in seconds for samples from a server that reports infrequently.
 
-    Return None if the interval is at most two status periods, in which case the series' default applies.
+    `interval_ns` is the time between the server's reports. If it is at most twice `STATUS_PERIOD_NS`, no extension is
+    needed and the result is None.
     """
     return valid_for_s(interval_ns) if interval_ns > 2 * STATUS_PERIOD_NS else None
 

@@ -25,9 +25,13 @@ MEAN_VALID_S: Final = 45.0
 MIN_VALID_S: Final = 1.5 * STATUS_PERIOD_S
 """Minimum validity period of a mean or rate."""
 VALID_INTERVALS: Final = 1.5
-"""Validity period of a mean or rate as a multiple of its interval, after which the next value is overdue."""
+"""Number of sampling intervals for which a mean or rate stays valid. After that, the next value is overdue."""
 MAX_VALID_S: Final = 90.0
-"""Maximum validity period of a mean or rate. Longer intervals are pauses, and do not predict the next value."""
+"""Maximum validity period of a mean or rate.
+
+Validity normally grows with the time between samples. A very long interval, however, means that reporting paused, and
+says nothing about when the next sample is due.
+"""
 _MISSED_PERIODS: Final = 3
 _MAX_VALUE: Final = 1e200
 """Upper bound on sample magnitude, so that axis ticks and sums cannot overflow."""
@@ -80,10 +84,10 @@ class SeriesKey(Struct, frozen=True, order=True):
             - "gauge", "counter": custom metrics as reported. Counters are plotted as rates.
             - "mean": a histogram's `Metric.mean`.
             - "measured": a rule-defined graph.
-            - "rpc_range": `RANGE_STATS` in milliseconds, from a server without percentiles. Includes "interval mean"
-              while "avg" is confirmed to be cumulative.
+            - "rpc_range": `RANGE_STATS` in milliseconds, from a server without percentiles. If the server's "avg" is
+              cumulative, an extra "interval mean" series holds the mean between consecutive messages.
             - "sender": marks the periods in which node `name` supplies the "rpc_range" series.
-            - "delay": the custom metrics' `SenderClock.delay_ns`, in seconds.
+            - "delay": the estimated transit delay of custom metrics messages, in seconds.
         name: The RPC type (such as `append_entries`), peer ID, metric name or `Graph.key`, or "".
         stat: The statistic, such as "p99", or "value" if there is only one.
         observer: The reporting server, or "" for whichever node was leader at the time.
@@ -128,9 +132,10 @@ class SeriesLike(Protocol):
 
     @property
     def ends_s(self) -> Mapping[float, float]:
-        """Expiry time of each segment's last sample, keyed by the sample's time. Infinity while still current.
+        """The times at which values expire, keyed by sample time. Infinity means that the value is still current.
 
-        Periodic values have no entry, and expire when the next sample is overdue.
+        Only the latest sample and samples that precede a gap can have an entry. Samples appended without `valid_s` have
+        none, and expire when the next sample is overdue.
         """
 
 
@@ -144,7 +149,8 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         period_s: The typical sampling interval. Used with `origin` to decide whether the next sample starts a new
             segment.
         origin: The `origin` that was passed to `Series.append` with the last sample.
-        ends_s: See `SeriesLike.ends_s`. Later tails override these entries, and may repeat samples.
+        ends_s: Expiry times, as in `SeriesLike.ends_s`. If a later tail repeats a sample, its expiry time takes
+            precedence.
     """
 
     times: bytes
@@ -159,8 +165,8 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
 
         Args:
             time_s: Seconds since the Unix epoch.
-            known: Tiebreaker for samples at exactly `time_s`. If `known` has n samples at that time, the first n go
-                into the earlier part. If None, all go into the later part.
+            known: Samples known to belong to the earlier part, or None. Samples at exactly `time_s` go into the later
+                part, except for as many as `known` contains at that time.
 
         Raises:
             ValueError: The bytes are not floats.
@@ -192,7 +198,7 @@ class SeriesTail(Struct, frozen=True, gc=False, omit_defaults=True):
         return replace(self, breaks_s=breaks)
 
     def extremes(self) -> "SeriesTail":
-        """Return a copy with only the lowest and the highest sample, and those in `ends_s`, oldest first.
+        """Return a downsampled copy that keeps the minimum, the maximum and every sample with an expiry time.
 
         Raises:
             ValueError: There is no sample, or the bytes are not floats.

@@ -160,7 +160,11 @@ def _has_gap(state: ClusterState, observer: ObserverState | None, series: Series
 
 
 def origin_of(observer: ObserverState) -> str:
-    """Return the `Series.origin` for a server's samples. It changes when a load balancer switches nodes."""
+    """Return a label that identifies the source of a server's samples, for use as `Series.origin`.
+
+    Behind a load balancer, the label includes the node ID, so that samples from different nodes are not joined into one
+    line.
+    """
     return f"{observer.name} {observer.node if observer.is_balanced else ''}"
 
 
@@ -208,7 +212,8 @@ def split_samples(samples: bytes, at_ns: EpochNs, known: bytes = b"") -> tuple[b
     Args:
         samples: Bytes from `new_samples`.
         at_ns: The time to split at.
-        known: Encoded samples. A sample at exactly `at_ns` goes into the first part only if it is among them.
+        known: Encoded samples known to belong to the earlier part. Any other sample at exactly `at_ns` goes into the
+            later part.
 
     Returns:
         The earlier and the later samples, in the same encoding.

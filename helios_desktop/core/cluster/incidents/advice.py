@@ -55,7 +55,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 def _affected_nodes(incident: Incident, fault: Fault) -> list[str]:
     """Return the members whose faults in the incident are similar to `fault`.
 
-    `fault.node` comes first, because the advice names the first member together with the times of `fault`.
+    `fault.node` comes first, because the advice combines the first member's name with the timestamps of `fault`, and
+    both must refer to the same member.
     """
     return sorted(nodes_of(incident.alike(fault)), key=lambda node: node != fault.node)
 
@@ -92,7 +93,7 @@ def _fault_steps(
 
 
 def _for_all_members(advice: list[Step]) -> list[Step]:
-    """Mention the other affected members in the first step that refers to a single member."""
+    """Append "Do the same for {others}." to the first step that names a single member or host."""
     first = next((step for step in advice if "{node}" in step.what or "{host}" in step.what), None)
     addition = "Do the same for {others}."
     return [step._replace(why=f"{step.why} {addition}".lstrip()) if step is first else step for step in advice]
@@ -193,7 +194,10 @@ def _journalctl_range(since_ns: int, over_ns: int | None) -> str:
 
 
 def quorum_steps(state: ClusterState) -> Iterator[Step]:
-    """Yield a step stating how many lost voters must recover for a quorum, if only some of them are needed."""
+    """Yield a step such as "Bringing back n2 or n3 restores the quorum".
+
+    Nothing is yielded if the cluster has a quorum, or if all lost voters are needed to restore it.
+    """
     votes = state.health.votes
     if votes is None:
         return

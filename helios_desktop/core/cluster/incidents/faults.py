@@ -26,9 +26,9 @@ _FLICKER_S: Final = 1.5
 """Duration below which a cause is considered transient, and reported only if there is no other cause."""
 _MEANINGFUL_S: Final = 10
 _MEANINGFUL_SHARE: Final = 0.2
-"""Minimum duration for a cause to be reported, as a fraction of the same member's longest concurrent cause.
+"""Threshold for ignoring a brief cause that overlaps a much longer cause on the same member.
 
-A cause that lasts `_MEANINGFUL_S` is reported regardless of this fraction.
+The threshold is a fraction of the longer cause's duration. Causes that last at least `_MEANINGFUL_S` are never ignored.
 """
 _AFTERMATH_NS: Final = 15 * NS
 """Maximum time by which an effect, such as stopped writes, may outlast its cause.
@@ -98,7 +98,7 @@ _candidate: Final = lru_cache(maxsize=2 * MAX_SPANS)(_Candidate)
 def find_faults(spans: Sequence[FindingSpan]) -> tuple[Fault, ...]:
     """Combine the spans of an incident into faults, each of which is a cause together with its symptoms.
 
-    A span of a rule with `Scope.EFFECT` becomes a fault of its own only if no cause accounts for it.
+    A symptom (`Scope.EFFECT`), such as stopped writes, becomes a separate fault only if no cause explains it.
 
     Args:
         spans: The spans of one incident: at least one, and all with a cause in `RULES`.
@@ -243,7 +243,8 @@ def _fault(root: _Candidate, symptoms: Iterable[_Candidate], past_losses: Iterab
 def _last_span(root: _Candidate, spans: Sequence[FindingSpan]) -> FindingSpan:
     """Return the span that determines a fault's end time.
 
-    Spans based on uptime are preferred, since they are more accurate than the monitor's reconnection time.
+    This is normally the span that ends last. A span derived from the member's uptime is preferred, because it shows
+    when the member came back rather than when the monitor reconnected.
     """
     last = max(spans, key=lambda span: span.until_ns)
     after_ns = max(last.until_ns - STABLE_NS, *(span.since_ns for span in spans))

@@ -20,7 +20,7 @@ MAX_MESSAGE_LENGTH: Final = 16_000
 
 
 def with_clues(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with its `clues` extended from the tick's findings that match its open spans."""
+    """Return the incident with this tick's evidence for its ongoing faults added to `clues`."""
     open_keys = {span.key for span in incident.spans if span.is_open}
     clues: list[Clue] = []
     for span, finding in tick.findings:
@@ -31,9 +31,10 @@ def with_clues(incident: Incident, tick: TickFindings) -> Incident:
 
 
 def with_writes(incident: Incident, tick: TickFindings) -> Incident:
-    """Return the incident with `saw_outage`, `wrote`, `slow_s` and `unknown_s` updated from the tick.
+    """Return the incident with its impact on writes (`saw_outage`, `wrote`, `slow_s` and `unknown_s`) updated.
 
-    Call this once per tick, because each call counts as one second. An incident with `over_ns` is returned unchanged.
+    Call this exactly once per tick, because each call counts as one second. An incident whose faults have ended is
+    returned unchanged.
     """
     if incident.over_ns is not None:
         return incident
@@ -73,7 +74,8 @@ def with_leader(incident: Incident, tick: TickFindings) -> Incident:
 def _add_clues(incident: Incident, new_clues: Iterable[Clue]) -> Incident:
     """Add clues to an incident, up to the size limits.
 
-    A clue replaces a lower-valued clue of the same kind and member, but keeps the original timestamp.
+    Only the clue with the highest `value` is kept for each kind and member. It inherits the timestamp of the clue it
+    replaces.
     """
     clues = {(clue.kind, clue.node): clue for clue in incident.clues}
     counts = Counter(clue.cause for clue in incident.clues)

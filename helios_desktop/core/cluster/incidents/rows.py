@@ -24,7 +24,7 @@ class IncidentRow(Struct, frozen=True, kw_only=True):
     """Display data for one incident in a list.
 
     Attributes:
-        incident: The incident, marked as closed if its faults were over when its run ended.
+        incident: The incident. If monitoring stopped while it was recovering, it is marked as closed.
         severity: The incident's severity.
         at_ns: The incident's start time.
         last_ns: The current time if `is_open`, otherwise the time at which the incident was last observed.
@@ -58,7 +58,8 @@ def incident_row(incident: Incident, last_ns: EpochNs, *, is_open: bool = False)
     Args:
         incident: The latest known version of the incident.
         last_ns: The current time if `is_open`; otherwise when the incident was last observed.
-        is_open: Whether a monitor still tracks the incident. If not, an unfinished incident is cut off at `last_ns`.
+        is_open: Whether a monitor still tracks the incident. If not, an unfinished incident is measured up to `last_ns`
+            and labelled `end unknown`.
     """
     is_open = is_open and not incident.is_closed
     is_over = incident.over_ns is not None

@@ -18,14 +18,15 @@ WHOLE_CLUSTER: Final = ""
 _MAX_TICK_NS: Final = 5 * NS
 """Maximum time that one tick can add to a span's observed duration (`held_s`).
 
-The limit is high enough that a problem found on just two late ticks still lasts long enough to trigger an alert.
+The limit exceeds the alert threshold (`faults.FOR_S`), so a problem still raises an alert if ticks are delayed and only
+two of them detect it.
 """
 _UNSEEN_NS: Final = 15 * NS
 """Time without data after which a fault's end time counts as unknown: three gateway status periods."""
 _FOUND_NS: Final = 4 * NS
-"""Period after monitoring starts in which a newly found problem may have existed already.
+"""Startup period during which a newly detected problem is treated as possibly predating monitoring.
 
-Rules need two measurements, 2 s apart, so even an old problem takes a few seconds to be found.
+Rules need two measurements, 2 s apart, so even a pre-existing problem takes a few seconds to detect.
 """
 NOTICED_NS: Final = 10 * NS
 """Maximum delay before a change is detected: two gateway status periods."""
@@ -59,8 +60,8 @@ class TickFindings:
     def advance_span(self, span: FindingSpan) -> FindingSpan:
         """Extend an existing span if its rule fired again on this tick, or close it otherwise.
 
-        Missing data does not end a span: the span is returned unchanged if the current reports could not show its
-        fault. A closed span is also returned unchanged.
+        If the rule lacks the data to detect the fault, the span stays open, because the fault may still exist. A span
+        that is already closed is returned unchanged.
         """
         if not span.is_open:
             return span

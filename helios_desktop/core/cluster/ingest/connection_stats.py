@@ -325,7 +325,10 @@ def _open_gap(gaps: Gaps, observer: str, cause: str, topic: Topic | None) -> int
 
 
 def track_removals(state: ClusterState, observation: Observation) -> tuple[ClusterState, list[Event]]:
-    """Close removed nodes' gaps, and keep a cluster-wide gap open while no current member is monitored.
+    """Update the data gaps after members have been removed from the cluster.
+
+    A removed node's "disconnected" gap is closed. While only removed nodes are monitored, a cluster-wide "unwatched"
+    gap stays open.
 
     Returns:
         The new state and the events for the closed gaps.
@@ -428,9 +431,10 @@ def is_reported_down(observer: ObserverState) -> bool:
 
 
 def is_missing_status(observer: ObserverState, now_ns: EpochNs, within_ns: int = STATUS_OVERDUE_NS) -> bool:
-    """Return whether status messages are subscribed to, and none arrived over the WebSocket for `within_ns`.
+    """Return whether an expected WebSocket status message has failed to arrive for longer than `within_ns`.
 
-    The result is False if the connection is not live, or the gateway reports that its node is stopped.
+    No status is expected if the Status topic is off, the connection is not live, or the gateway reports that its node
+    is stopped.
     """
     topic = observer.traffic.topics[Topic.STATUS]
     opened_ns = observer.connection.opened_ns

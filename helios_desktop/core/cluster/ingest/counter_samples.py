@@ -17,7 +17,10 @@ from helios_protocol.messages import DecodedFrame
 from helios_protocol.timestamps import EpochNs
 
 _BURST_NS: Final = STATUS_PERIOD_NS // 10
-"""Interval below which statuses are assumed to be a delayed burst, which does not reflect the current rate."""
+"""Interval below which two statuses are assumed to have been delayed and then delivered together.
+
+A rate computed from their arrival times would be misleading.
+"""
 
 
 def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:

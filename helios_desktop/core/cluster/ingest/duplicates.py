@@ -1,7 +1,7 @@
 """Deduplicate changes that are reported by both a pushed message and a status.
 
-The second report is merged into the first event instead of creating a new one. `Event.completes` refers to the event
-that the merged event replaces in the event log and the journal.
+The second report is merged into the first event instead of creating a new one. The merged event replaces the original
+in the event log and the journal, and refers to it through `Event.completes`.
 """
 
 from typing import Final
@@ -129,8 +129,8 @@ def complete_pushes(state: ClusterState, after: ObserverState, observation: Obse
 def remember_events(state: ClusterState, events: list[Event], missing: str) -> ClusterState:
     """Return the state with `pending_events` updated, so that later reports can be matched to these events.
 
-    Only event types that a gateway can push are tracked, and only if the event is inferred, incomplete or a peer
-    change. The oldest entries are evicted when the size limits are exceeded.
+    An event is tracked if a second report may follow: an inferred change that the gateway may still push, a pushed
+    change with a missing field, or any peer change. The oldest entries are evicted when the size limits are exceeded.
 
     Args:
         state: The state after an observation.
@@ -162,7 +162,7 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
 
 
 def _key(event: Event) -> PendingKey | None:
-    """Return the event's deduplication key, or None if only one message type can report it."""
+    """Return the key for matching two reports of the same change, or None if the event is never deduplicated."""
     body = event.body
     if type(body) is StateChange:
         return PendingKey("state_change", event.node, role_of(body.new_state))

@@ -1,6 +1,7 @@
 """Infer events that no server reported, from ticks and from changes in a member's report.
 
-An inferred event lists its source observations as evidence, and happened between the last two of them.
+An inferred event lists its source observations as evidence. Its exact time is unknown: the change happened after the
+last observation of the old state, and before the first observation of the new state.
 """
 
 from collections.abc import Iterator, Sequence

@@ -15,12 +15,12 @@ from helios_protocol.messages import Stats
 from helios_protocol.timestamps import EpochNs
 
 _REQUIRED_FITS: Final = 3
-"""Number of consecutive consistent message pairs required to treat the statistics as cumulative."""
+"""Number of consecutive updates that must look cumulative before interval means are derived from them."""
 _MISMATCH_PENALTY: Final = -720
-"""Penalty value assigned to `IntervalMean.fits` after an inconsistent message pair.
+"""Value to which the `IntervalMean.fits` counter is reset when an update cannot be cumulative.
 
-Statistics over a sliding window often look cumulative for a while. After a mismatch, about an hour of consistent
-messages is therefore required before they are treated as cumulative.
+Statistics over a sliding window often look cumulative for a while. Each consistent update adds one to the counter, so
+this negative value delays reaching `_REQUIRED_FITS` by about an hour.
 """
 _MAX_DIGITS: Final = 12
 _MAX_ERROR: Final = 0.1
@@ -75,7 +75,7 @@ def _decimal_places(value: float) -> int:
 
 
 def mean_text(observer: ObserverState, rpc: str) -> str:
-    """Format the calculation behind the last `IntervalMean.mean_ms` for display, or return "" if there is none.
+    """Return a formula that shows the user how the latest mean latency was derived, or "" if there is no mean.
 
     Args:
         observer: The server that reported the latency.

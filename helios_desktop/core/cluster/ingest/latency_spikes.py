@@ -26,13 +26,16 @@ _BASELINE_FACTOR: Final = 10
 _MIN_MS: Final = 50.0
 _MIN_VALUES: Final = 3
 _HELD_NS: Final = 15 * NS
-"""Age at which a single sample suffices as a baseline, since servers may only send latency when it changes."""
+"""Time without a new sample after which a single sample is accepted as the baseline.
+
+A baseline normally needs `_MIN_VALUES` samples, but a server that only reports changes may never send that many.
+"""
 _ABSENT_NS: Final = 30 * NS
 """Time after which a spike ends if its peer or RPC type is missing from later messages."""
 _MAX_MS: Final = 1e12
 _KEPT_VALUES: Final = 60
 _MAX_INTERVAL_NS: Final = 60 * NS
-"""Maximum duration by which one sample is weighted in the baseline.
+"""Maximum weight of one sample in the baseline, which is a time-weighted median.
 
 During a longer gap between samples, the server may have been offline or a follower, so the sample does not represent
 all of that time.

@@ -16,10 +16,10 @@ _NS_PER_US: Final = 1_000
 
 
 def next_clock(clock: SenderClock, timestamp: str, now_ns: EpochNs) -> SenderClock:
-    """Update the clock for a new message, changing the delay only as far as the timestamp requires.
+    """Update the estimated transit delay from a new message's timestamp and arrival time.
 
-    If timestamps have one-second resolution, the fractional second is estimated from the arrival time. If the timestamp
-    is missing, is frozen or jumps, the delay is left unchanged.
+    If timestamps have one-second resolution, the fractional second is estimated from the arrival time. The delay is
+    left unchanged if it is still consistent with the timestamp, or if the timestamp is missing, frozen or has jumped.
 
     Args:
         clock: The result for the previous message of this type, or `SenderClock()` for the first.

@@ -57,7 +57,11 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
 
 
 def _pushed_role(observer: ObserverState | None) -> Role:
-    """Return a node's last reported role if any later change would have been pushed, otherwise `Role.UNKNOWN`."""
+    """Return a node's last reported role, or `Role.UNKNOWN` if that role may be stale.
+
+    Without status messages, the role can only be trusted if the monitor has been subscribed to the server's role
+    changes ever since the report.
+    """
     if observer is None or observer.report.role is None or observer.report.stopped is not None:
         return Role.UNKNOWN
     changes = observer.traffic.topics[Topic.STATE_CHANGES]

@@ -46,7 +46,10 @@ class Adviser:
         return ""
 
     def blind_spot(self, evidence: Evidence, /) -> str:
-        """Describe what cannot be monitored, for `ClusterHealth.blind_spot`. Return "" if nothing is missing."""
+        """Return a user-facing note on what the monitor cannot observe in this cluster, or "" if nothing is missing.
+
+        The note is stored in `ClusterHealth.blind_spot`.
+        """
         if evidence.has_peer_reports:
             return ""
         named = {observer.node for observer in evidence.state.observers.values()}

@@ -42,8 +42,9 @@ _COMMON_RULES: Final = tuple(RULES.values())
 
 
 def rules_for(source: str) -> Sequence[Rule]:
-    """Return the rules to evaluate for a source, such as `ClusterState.source`.
+    """Return the rules that apply to a cluster type, given as `ClusterState.source`.
 
-    A source in `ADVISERS` gets all registered rules. Any other source, such as Helios, only gets the built-in rules.
+    Plugin rules are included only if a plugin has registered an `Adviser` for that type. Other types, such as Helios,
+    get only the built-in rules.
     """
     return tuple(RULES.values()) if source in ADVISERS else _COMMON_RULES

@@ -13,9 +13,9 @@ from helios_desktop.core.model.incident import FindingSpan
 from helios_protocol.timestamps import NS, EpochNs
 
 KEEP_FIRING_NS: Final = 8 * NS
-"""Time within which a recurring finding counts as a continuation, like Prometheus' `keep_firing_for`.
+"""Default time for which `RuleContext.recent` remembers a finding, like Prometheus' `keep_firing_for`.
 
-Covers four etcd measurements.
+etcd is measured every 2 s, so a finding is remembered for four measurements.
 """
 
 
@@ -26,7 +26,8 @@ class RuleContext:
     Leadership, reachability and write availability have already been evaluated, and rules must not recompute them.
 
     Attributes:
-        state: The cluster state, with current leaderships, outages, changes and data losses, but the previous `health`.
+        state: The cluster state. Its leaderships, outages, changes and data losses are up to date, but its `health` is
+            still from the previous evaluation.
             Rules must not read its incidents.
         evidence: The currently valid reports.
         leadership: The result of the leadership evaluation.
@@ -47,13 +48,14 @@ class RuleContext:
 
     @property
     def outage_since_ns(self) -> EpochNs | None:
-        """The latest possible start of the most recent outage (ongoing or not), or None if there was none."""
+        """Upper bound on the start time of the most recent outage, even if it has ended, or None if there was none."""
         return self.state.outages[-1].began_ns.latest if self.state.outages else None
 
     def recent(self, node: str = "", cause: str = "", within_ns: int = KEEP_FIRING_NS) -> FindingSpan | None:
         """Return a matching finding from an earlier tick, or None.
 
-        Rules use this for hysteresis, lowering their threshold to avoid flapping. Retrospective findings are ignored.
+        Rules use this for hysteresis: a rule that fired recently applies a lower threshold, so that it does not flap.
+        Findings about faults that were already over when detected are ignored.
 
         Args:
             node: The member, or "" for any.

@@ -19,7 +19,8 @@ VARIANTS: Final = {
 def local_clues(context: RuleContext, cause: str, text: str) -> tuple[Clue, ...]:
     """Return a clue for `Finding.clues` noting that membership changes are not replicated.
 
-    The clue selects this module's `VARIANTS`. The result is empty if the server replicates membership changes.
+    An incident with this clue shows the Go-server-specific text in `VARIANTS` instead of the rule's default text. The
+    result is empty if the server does replicate membership changes.
 
     Args:
         context: The rule context.
@@ -30,10 +31,10 @@ def local_clues(context: RuleContext, cause: str, text: str) -> tuple[Clue, ...]
 
 
 def unknown_members(context: RuleContext, node: str) -> list[str]:
-    """Return the sorted IDs that are missing from the member list of `node`.
+    """Return the sorted IDs of the members that `node` should have in its member list, but does not.
 
-    An ID is expected if another member lists it or it was recently added, unless it was removed since. The result is
-    empty if the server replicates membership changes, or `node` has no valid list.
+    The list should contain every member that another node lists or that was recently added, except members that have
+    since been removed. The result is empty if the server replicates membership changes, or `node` has no valid list.
     """
     lists = {
         other: {member.id for member in observer.report.members.value}

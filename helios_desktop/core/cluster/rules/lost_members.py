@@ -99,9 +99,10 @@ def is_closed(observer: ObserverState) -> bool:
 
 
 def retrospective_findings(context: RuleContext, cause: str) -> Iterator[Finding]:
-    """Yield a one-off retrospective finding for each lost member that recovered without restarting.
+    """Yield a finding for each lost member that has come back, if its uptime shows that it never restarted.
 
-    This cannot be determined earlier, because a gateway reports the same error for stopped and unresponsive nodes.
+    Such a member was frozen or partitioned rather than stopped. This only becomes clear after it returns, because a
+    gateway reports the same error for stopped and unresponsive nodes.
 
     Args:
         context: The rule context.

@@ -27,9 +27,10 @@ HEALTH: Final = "health"
 SILENCE: Final = frozenset({"unreachable", "silent", "not_responding"})
 DELAYS: Final = frozenset({"not_responding", "slow_replication"})
 STALLS: Final = DELAYS | {"not_applying"}
-"""Symptoms of a member that is lost (`SILENCE`), delayed (`DELAYS`) or slow (`STALLS`), for `Rule.explains`.
+"""Names of the rules that a slow member typically triggers, for use in `Rule.explains`.
 
-Any rule name may refer to a plugin's rule. If the plugin is absent, the name matches nothing.
+`SILENCE` and `DELAYS` are the equivalent sets for lost and delayed members. Names of plugin rules have no effect unless
+the plugin is installed.
 """
 ON_HOST: Final = "ssh {host} "
 
@@ -138,8 +139,10 @@ def is_participating(context: RuleContext, node: str) -> bool:
 def has_recovered(context: RuleContext, node: str) -> bool:
     """Return whether there is evidence that a lost member has returned. Suitable for `Rule.can_see`.
 
-    `node`, a key of `context.members`, must no longer count as lost. It must also be reachable or have a valid report,
-    unless a write proves that one of the missing members is back (`is_any_back`).
+    It is not enough that the member is no longer marked as lost. Either it must be reachable or reporting again, or the
+    cluster must have committed a write that needed one of the missing members (`is_any_back`).
+
+    `node` must be a key of `context.members`.
     """
     if context.members[node].is_lost:
         return False
@@ -155,8 +158,8 @@ def _is_seen(context: RuleContext, node: str) -> bool:
 def is_measured(context: RuleContext, node: str) -> bool:
     """Return whether a member is `Reachability.REACHABLE` and has a current `Measurement`. Suitable for `Rule.can_see`.
 
-    A measurement is current for 3.5 s times the polling slowdown, unless the server refuses connections. `node` must
-    be a key of `context.members`.
+    A measurement expires after `MEASUREMENT_VALID_NS` (longer if polling is slowed down), or as soon as the server
+    refuses connections. `node` must be a key of `context.members`.
     """
     return is_participating(context, node) and bool(context.evidence.measurements(node))
 
@@ -164,8 +167,8 @@ def is_measured(context: RuleContext, node: str) -> bool:
 def has_round_trips(context: RuleContext, node: str) -> bool:
     """Return whether a member is `Reachability.REACHABLE` and the leader has request statistics for its link.
 
-    The link needs at least two intervals in `find_intervals`. For the leader itself, any link counts. `node` must be a
-    key of `context.members`. Suitable for `Rule.can_see`.
+    The statistics must cover at least two reporting intervals. If `node` is the leader, its link to any follower is
+    enough. `node` must be a key of `context.members`. Suitable for `Rule.can_see`.
     """
     leader = context.leadership.leader
     links = find_intervals(context.evidence, leader, context.members)
@@ -197,27 +200,33 @@ class Rule:
         has_end: False for instantaneous faults, such as a leader change.
         advice: The steps to take while the fault is ongoing.
         review: The steps to take after the fault has ended, or None to reuse `advice`.
-        variants: Text overrides, keyed by the suffix of `Clue.kind`.
+        variants: Alternative texts for special cases. A clue of kind `<rule name>:<key>` activates the entry `<key>`.
         topic: Conditions with the same topic share an incident. By default, each has its own.
         explains: The rules whose findings are treated as symptoms of this fault if they affect the same member at the
             same time. Must not form a cycle.
         caveat: An alternative explanation, appended to the first `advice` step while the cause is only probable.
         graphs: The relevant graphs, ordered from cause to effect, as `Graph` objects or keys of built-in graphs.
-        refutes: The presumed causes that a retrospective finding by this rule overrides for the same member and time.
+        refutes: The rules whose diagnosis this rule can correct after the fault has ended. For example, a member
+            reported as "stopped" is relabelled "frozen" if it returns without having restarted.
         can_see: Returns whether current reports would reveal the fault on a given member. The fault cannot end while
             this is false.
         is_detail_of_one: Whether `{detail}` describes a single member, and is omitted if several are affected.
         mentions_writes: Whether the headline already describes the impact on writes.
         is_planned: Whether the fault looks like maintenance. If so, it is a notice with no alert unless it is critical.
-        is_pattern: Whether the fault only labels repeated losses of a member, each of which keeps its own span and row.
+        is_pattern: Whether the fault summarizes repeated failures, as a crash loop does. The individual failures are
+            still listed separately.
         disturbs: Whether the fault affects running members and can slow or stop writes.
-        is_slowness: Whether writes still work. If so, alerts are delayed by about a minute unless the member is lost.
+        is_slowness: Whether the fault slows writes without stopping them. If so, alerts are delayed by about a minute
+            unless the member is lost.
         is_permanent: Whether the fault is irreversible, so that its incident can only expire.
         lingers_ns: How long the rule keeps firing after the fault ends. Excluded from the fault's duration.
         is_about_network: Whether connectivity between members is relevant to the fault.
-        may_still_vote: Whether the member may have kept voting, so the explanation omits the remaining vote count.
-        shows_outage: Whether the messages in its clues are evidence of an outage, regardless of the incident's cause.
-        repeats_title: Whether a clue without a message merely repeats the incident title, and so is not evidence.
+        may_still_vote: Whether an affected member may still be voting. If so, the incident's explanation does not state
+            how many votes were left.
+        shows_outage: Whether server messages attached to this rule's clues show an outage. If so, they are listed as
+            evidence even if the incident has a different cause.
+        repeats_title: Whether the text of this rule's clues only restates the incident title. If so, a clue is listed
+            as evidence only if a server message is attached.
 
     Raises:
         ValueError: `reads` or `advice` is empty.
@@ -280,7 +289,7 @@ class Rule:
         return [graph.key if isinstance(graph, Graph) else graph for graph in self.graphs]
 
     def is_visible(self, context: RuleContext, node: str) -> bool:
-        """Return whether current reports would reveal this fault, so that the lack of a finding rules it out.
+        """Return whether there is enough data to detect this fault. If not, the lack of a finding means nothing.
 
         Args:
             context: The rule context. Without any valid report, the result is False.
@@ -289,11 +298,13 @@ class Rule:
         return bool(context.evidence.valid_observers) and (node not in context.members or self.can_see(context, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
-        """Return the variant selected by an incident's clues, or an empty `Variant` if none matches.
+        """Return the alternative explanation and advice that match an incident's clues, or an empty `Variant`.
 
         Args:
-            clues: The last matching clue wins. Its kind is the rule's name, a colon, and a key of `variants`.
-            nodes: The affected members. Each must have a clue of that kind, unless the clue is about the cluster.
+            clues: The incident's clues. A clue of kind `<rule name>:<key>` matches `variants[key]`, and the last match
+                wins.
+            nodes: The affected members. A variant applies only if all of them have the clue, or the clue is
+                cluster-wide.
         """
         for clue in reversed(clues):
             cause, _colon, suffix = clue.kind.partition(":")

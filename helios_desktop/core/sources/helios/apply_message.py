@@ -37,13 +37,14 @@ from helios_protocol.timestamps import NS, EpochNs
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers and therefore have up-to-date peer data (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
-"""Maximum age of per-RPC latency data. Until then, it is preferred to the aggregate latency in a status."""
+"""Time for which per-RPC latency data takes precedence over the less precise aggregate in a status message."""
 _MAX_ROLE: Final = 40  # characters, so that it fits on a card
 _LATE_MS: Final = 250.0  # minimum round-trip time that counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
-"""Time since a peer's last response after which new errors count as timeouts instead of refused connections.
+"""Threshold for guessing whether a failed request to a peer was refused or timed out.
 
-The threshold is a heuristic, based on the Go server taking two minutes to time out.
+The Go server takes two minutes to time out. An error within this much shorter time of the peer's last response is
+therefore treated as a refused connection, and a later error as a timeout.
 """
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """Response time at which a peer is considered unreachable."""
@@ -58,8 +59,8 @@ def apply_status(
         report: The node's current report.
         status: The decoded status.
         observation: The frame or response that contained the status.
-        times_ns: The earliest local time at which the status may have been created, and the clock offset (gateway minus
-            local).
+        times_ns: A (time, offset) pair. The time is the earliest at which the status may have been created, on the
+            local clock. The offset is the gateway's clock minus the local clock.
         is_unled: Whether an absent leader ID means that the node has no leader. Some servers never report the ID.
     """
     role = role_of(status.state)
@@ -203,8 +204,9 @@ def _with_counts(
 def _typical_ms(stats: Stats) -> float:
     """Estimate the peer's typical response time, or return 0 if it is unknown.
 
-    Requests that hung during an outage complete up to a minute after the peer recovers, and may dominate the samples.
-    In that case, only a high minimum indicates that new requests are slow too.
+    This is normally the median, or the mean if there is no median. However, requests that hung during an outage
+    complete up to a minute after the peer recovers, and may dominate the samples.
+    In that case, the minimum is returned if even the fastest request was slow (`_LATE_MS`), and 0 otherwise.
     """
     slow_request_ms = stats.max_value_ms if stats.p90_value_ms is None else stats.p90_value_ms
     if slow_request_ms >= _HUNG_MS:
@@ -266,11 +268,10 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Return a copy of the report with the mean value of each new metric.
+    """Return a copy of the report with `means` computed from `metrics`, or the original if no metric has a mean.
 
-    Return the original report if no metric has a mean.
-
-    Call this before `apply_metrics`, because each metric is compared with its previous value in the report.
+    Call this before `apply_metrics`. Computing a mean needs the metric's previous value, which `apply_metrics`
+    overwrites.
     """
     old_metrics = {} if report.metrics is None else report.metrics.value.metrics
     all_means = {name: metric.mean(old_metrics.get(name)) for name, metric in metrics.items()}

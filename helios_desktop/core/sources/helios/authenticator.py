@@ -17,7 +17,7 @@ from helios_protocol.timestamps import NS, EpochNs
 
 RENEW_BEFORE_EXPIRY_S: Final = 60.0
 RENEW_BEFORE_EXPIRY_SHARE: Final = 0.2
-"""Fraction of its lifetime that a short-lived token has left when it is renewed."""
+"""Renewal threshold for short-lived tokens: a token is renewed when this fraction of its lifetime remains."""
 MIN_RENEWAL_INTERVAL_S: Final = 10.0
 RENEWAL_RETRY_S: Final = 30.0
 FRESH_TOKEN_S: Final = 30.0
@@ -97,8 +97,8 @@ class Tokens:
     def explain_refusal(self, failure: Failure, now_ns: EpochNs) -> Failure:
         """Add a diagnosis to an authentication failure: the token is missing, has expired, or was rejected.
 
-        An existing diagnosis is preserved. If there are login credentials but no token, the returned failure reports
-        that no login endpoint was found.
+        An existing diagnosis is preserved. Having login credentials but no token means that no login endpoint was
+        found, so that case is returned as `Cause.NOT_FOUND` instead.
         """
         if not self.token and self._has_login:
             return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")

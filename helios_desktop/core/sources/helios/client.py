@@ -104,7 +104,8 @@ class GatewayClient:
     """HTTP client for one gateway session. Create it on a running event loop, and call `close` when done.
 
     Requests time out after `REQUEST_TIMEOUT_S` (`READ_TIMEOUT_S` for REST) and raise `CallError` on failure. Secrets
-    are sent in the body or the Authorization header, never in a URL, and only where `HttpClient` allows.
+    are sent in the body or the Authorization header, never in a URL. `HttpClient` decides whether a connection may
+    carry secrets at all.
 
     Args:
         endpoint: The gateway and its credentials.
@@ -113,7 +114,8 @@ class GatewayClient:
         on_bytes: Called with the size of each chunk received on a WebSocket, including partial messages.
 
     Attributes:
-        has_sent_upgrade: Whether the latest upgrade request was sent, so the gateway may have opened the socket.
+        has_sent_upgrade: Whether the latest WebSocket upgrade request was sent. If so, the gateway may have opened the
+            socket.
         redactor: Redacts the secrets sent to the gateway.
     """
 
@@ -147,8 +149,8 @@ class GatewayClient:
     async def log_in(self, path: str) -> LoginResponse:
         """Log in with the endpoint's username and password, and return the new token.
 
-        If a proxy is blocking the client, later calls probe first and withhold the password until the block is lifted,
-        so that retries cannot lock the account.
+        A refusal may come from a proxy that is blocking the client. In that case, later calls first send a request
+        without the password, and only log in once the block is lifted. This keeps retries from locking the account.
 
         Args:
             path: The URL path, such as "/api/v1/auth/login".

@@ -55,8 +55,8 @@ from helios_protocol.topics import Topic
 STABLE_S: Final = 30.0
 """Time that a connection must last to count as stable.
 
-Losing a working connection normally resets the backoff. For the causes in `_COSTLY`, the backoff is only reset if the
-connection was stable.
+Losing a working connection normally resets the backoff. After a failure listed in `_COSTLY`, such as an oversized
+message, the backoff keeps growing unless the connection lasted this long.
 """
 SOCKET_RETRY_S: Final = 60.0
 """Interval between WebSocket attempts while falling back to REST polling."""
@@ -85,7 +85,7 @@ class Connection:
         opaque_token_life_s: Assumed lifetime of a fetched token whose expiry is unknown.
         may_send_secrets: If False, `Connect` is rejected with `Cause.PLAIN_TEXT`.
         login_path: A URL path to try before the known login paths, or "".
-        epoch: The previous session's last epoch, from which numbering continues.
+        epoch: The sequence number of the previous session's last WebSocket. New sockets get higher numbers.
 
     Attributes:
         epoch: Sequence number of the current or most recent WebSocket.
@@ -182,7 +182,10 @@ class Connection:
         return True
 
     def accept_bytes(self, size: int, now_ns: int) -> bool:
-        """Record `size` received bytes, and return whether `step` must be called to report a slow link."""
+        """Record that `size` bytes arrived on the WebSocket.
+
+        Returns True if the link is slow and the caller must call `step`, which reports the problem.
+        """
         if self._socket is None:
             return False
         self._socket.on_bytes(size, now_ns)

@@ -13,7 +13,10 @@ from helios_protocol.json_codec import decode_as
 from helios_protocol.topics import Topic
 
 _BOOT: Final = re.compile(r"[0-9A-Za-z_-]{1,64}", re.ASCII)
-"""Pattern for a valid boot ID. The ID is untrusted and is echoed in a query string, so it must be short and simple."""
+"""Pattern for a valid boot ID, which identifies a gateway process.
+
+The ID is untrusted and is sent back in a query string, so its length and characters are restricted.
+"""
 _MAX_SEQ: Final = 10**18
 
 
@@ -75,7 +78,8 @@ class Poll:
 
     Attributes:
         calls: Resources to poll. An empty set stops polling.
-        histograms: Custom metrics to request by name, in rotation with `RestCall.METRICS`.
+        histograms: Names of histogram metrics to fetch individually. These requests take turns with the request for the
+            full metrics list (`RestCall.METRICS`).
     """
 
     calls: frozenset[RestCall]
@@ -173,7 +177,8 @@ class LogIn:
     """Effect: log in with the username and password.
 
     Attributes:
-        number: Identifies the request in `TokenReceived` or `LoginFailed`, which must follow within a bounded time.
+        number: The request ID. The caller must apply a timeout, and report the outcome as a `TokenReceived` or
+            `LoginFailed` with this number.
         path: The URL path, such as "/api/v1/auth/login".
     """
 
@@ -185,7 +190,8 @@ class LogIn:
 class Refresh:
     """Effect: exchange `refresh_token` for a new access token.
 
-    `TokenReceived` or `LoginFailed` with the same `number` must follow within a bounded time.
+    The caller must apply a timeout, and report the outcome as a `TokenReceived` or `LoginFailed` with the same
+    `number`.
     """
 
     number: int
@@ -201,7 +207,7 @@ class CancelLogin:
 
 @dataclass(frozen=True, slots=True)
 class StartRead:
-    """Effect: send a REST request. `ReadEnded` must follow within a bounded time.
+    """Effect: send a REST request. The caller must apply a timeout, and report the outcome as `ReadEnded`.
 
     Attributes:
         number: Identifies the request in `ReadEnded` and `CancelRead`.
@@ -230,9 +236,11 @@ class CancelRead:
 
 @dataclass(frozen=True, slots=True)
 class OpenSocket:
-    """Effect: open a WebSocket. `SocketClosed` must eventually follow, preceded by `SocketOpened` on success.
+    """Effect: open a WebSocket.
 
-    Never cancelled, because the gateway may already have opened the socket and can crash if it is closed too early.
+    The caller must report `SocketOpened` on success, and `SocketClosed` when the attempt fails or the socket closes.
+    The attempt is never cancelled, because the gateway may already have opened the socket and can crash if it is closed
+    too early.
 
     Attributes:
         epoch: Identifies the new socket in later inputs and effects.

@@ -15,8 +15,8 @@ _MAX_LAG_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
 _STATES: Final = (Status, Latency, Uptime, CustomMetrics)
 """Message types that contain a complete snapshot of some state, rather than a change.
 
-A gateway may generate these messages separately for each socket, so their content can differ between sockets. They are
-therefore also compared by age, since applying an older snapshot would roll back the state.
+A gateway may generate a different snapshot for each socket, so deduplicating by content is not enough. A snapshot from
+the new socket must also be newer than the old socket's last message, or it would roll back the state.
 """
 
 

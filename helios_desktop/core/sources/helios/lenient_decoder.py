@@ -254,7 +254,9 @@ def state_change_of(data: Any, decoder: PartialDecoder) -> StateChange:
 
 
 def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
-    """Decode a membership change. `event_type` and `peer_address` are filled from their aliases if necessary.
+    """Decode the body of a membership change.
+
+    A missing `event_type` is taken from `event` or `action`, and a missing `peer_address` from `address`.
 
     Args:
         data: The body as parsed JSON.
@@ -347,9 +349,10 @@ def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
 
 
 def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
-    """Decode custom metrics: a map by metric name, or a table that contains such a map.
+    """Decode custom metrics, sent either as a `MetricsTable` or as a plain map from name to metric.
 
-    Null or an empty map changes nothing. In a plain map, a null metric or a gauge that is NaN is listed in `removed`.
+    Null or an empty map decodes to an empty update. If a plain map contains a null metric or a gauge without a finite
+    value, that metric is listed in `CustomMetrics.removed`.
 
     Args:
         data: The body as parsed JSON.
@@ -393,7 +396,7 @@ def _has_no_value(metric: object) -> bool:
 
 
 def _with_totals(metric: dict[str, Any]) -> dict[str, Any]:
-    """Return a copy of a metric. For a distribution, set `value` to its count and add its `sum`."""
+    """Return a copy of a metric. For distributions such as histograms, set `value` to the count and include `sum`."""
     totals = metric["value"] if isinstance(metric.get("value"), dict) else metric
     if "count" in totals and (metric.get("type") in DISTRIBUTIONS or "value" not in totals):
         return metric | {"value": totals["count"], "sum": totals.get("sum")}

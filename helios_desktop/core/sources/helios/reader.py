@@ -83,7 +83,7 @@ _GO: Final = Capabilities(
     spreads_membership=False,
     dialect="go_gateway",
 )
-"""Capabilities of the Go gateway, which pushes only two kinds of change (wire.md §3)."""
+"""Capabilities of the Go gateway. `pushes_changes` is false because only some changes are pushed (wire.md §3)."""
 
 
 class ReaderState(Struct, frozen=True, gc=False):
@@ -95,21 +95,21 @@ class ReaderState(Struct, frozen=True, gc=False):
         status_timestamp: Gateway timestamp of the latest timestamped status, or "".
         has_ended: Whether the process that sent `status` has exited.
         wants_status: Whether the status topic is subscribed.
-        is_status_due: Whether the status topic has stayed subscribed since the latest status.
+        is_status_due: Whether the status topic has stayed subscribed since the latest status, so that further statuses
+            are expected.
         boot: The gateway's boot ID from the envelope, or None if it does not send one.
         seq: Latest sequence number on this connection, if any.
         previous_seq: The previous connection's `seq`, kept until the first message shows whether the stream resumed.
-        ended_boot: `boot` of the last simulation that ended.
+        ended_boot: Boot ID of the demo gateway's most recently ended simulation.
         recent_pushes: Fingerprints of recently pushed changes, for deduplication.
         names_leader: Whether the node has ever reported another node as its leader.
         is_unled: Whether an absent leader ID in the latest status means that the node has no leader.
         pings_ns: Send times of recent unanswered JSON pings, oldest first.
         rtt_ns: Round-trip time of the latest answered ping, or 0 before the first.
-        clock_offset_ns: Best estimate of the clock offset (gateway minus local) that is consistent with later pings, or
-            None if unknown.
+        clock_offset_ns: Gateway time minus local time, estimated from pings, or None if unknown.
         offset_error_ns: Maximum amount by which the true offset may exceed the estimate.
-        early_uptime: An uptime message deferred until a new connection's first status, because an uptime from a
-            different node would look like a restart.
+        early_uptime: An uptime message that arrived before the connection's first status. It is held until the status
+            identifies the node, because another node's uptime could be mistaken for a restart.
     """
 
     is_live: bool = False
@@ -269,11 +269,11 @@ def _capabilities(memory: ReaderState) -> Capabilities | None:
 
 
 def _with_leader_reporting(memory: ReaderState, body: Body, others: Sequence[ReaderState]) -> ReaderState:
-    """Determine whether an absent leader ID in a status means that the node has no leader.
+    """Return the state with `is_unled` updated: whether a status without a leader ID means that there is no leader.
 
-    On some servers, followers never report their leader (wire.md §4). So until some follower has reported a leader, a
-    node only counts as leaderless if it sends an empty leader ID and no other node is the leader in the same term. The
-    result is stored in the returned state's `is_unled`.
+    On some servers, followers never report their leader (wire.md §4). A missing ID is therefore only trusted once some
+    follower has reported a leader. Until then, a node counts as leaderless only if it sends an explicitly empty ID and
+    no other node is leader in the same term.
     """
     if not isinstance(body, Status):
         return memory
@@ -316,8 +316,9 @@ def _remember_envelope(memory: ReaderState, message: DecodedFrame, observation: 
 def _lost_before(memory: ReaderState, message: DecodedFrame) -> int | None:
     """Return the number of messages lost before this one: None if there is no gap, or 0 if its size is unknown.
 
-    The demo gateway identifies the previous message in `prev`, and sends an `error` after dropping messages. Only the
-    error gives a count, because `seq` also counts messages sent to other clients.
+    The demo gateway sends the previous message's sequence number in `prev`, so a mismatch reveals a gap. Sequence
+    numbers are shared by all clients and cannot give the gap's size. The size comes from the `error` message that the
+    gateway sends after dropping messages.
     """
     if message.prev is None:
         return None
@@ -376,7 +377,8 @@ def _is_stale(memory: ReaderState, report: MemberReport, message: DecodedFrame, 
 def _is_stale_response(memory: ReaderState, report: MemberReport, body: Body, observation: Observation) -> bool:
     """Return whether a REST status is older than the latest status on the open WebSocket.
 
-    Without a WebSocket, responses arrive sequentially, so a lower uptime indicates a restart instead.
+    The status with the lower uptime is the older one. Without a WebSocket this returns False: REST responses arrive in
+    order, so a lower uptime then means that the node restarted.
     """
     last = report.status
     if not isinstance(body, Status) or last is None or not memory.is_live:
@@ -410,7 +412,8 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
     before it was created, falling back to the oldest.
 
     Returns:
-        The new state, and the part of the clock offset that network delay cannot explain (None without a timestamp).
+        The new state, and the smallest clock offset in nanoseconds that remains after allowing for network delay. The
+        offset is None if the pong has no timestamp.
     """
     server_ns = parse_timestamp(timestamp)
     old_offset_ns = memory.clock_offset_ns
@@ -454,8 +457,8 @@ def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
 def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
     """Return the offset (gateway minus local) for converting the times in a message to local time.
 
-    If the message has a timestamp, the offset includes its network delay, so that a delayed message does not make the
-    node's peers appear unresponsive.
+    A timestamped message is treated as if it had been sent at `now_ns`. Otherwise, network delay would make the times
+    in it look older, and the node's peers would appear unresponsive.
     """
     if sent_ns is None:
         return memory.clock_offset_ns or 0

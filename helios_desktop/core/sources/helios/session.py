@@ -68,8 +68,8 @@ SEND_TIMEOUT_S: Final = 10.0
 _PLAIN_PROTOCOL: Final = "helios"
 """WebSocket subprotocol for a regular gateway connection.
 
-It is offered before the relay subprotocols, because some servers, such as Node.js's `ws`, accept the first offer
-without checking it and would be mistaken for a relay.
+It must be offered first. Some servers, such as Node.js's `ws`, always accept the first subprotocol offered, and would
+be mistaken for a relay if that were a relay subprotocol.
 """
 _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
@@ -97,7 +97,7 @@ class LiveSocket:
         epoch: Connection sequence number, unchanged by renewals.
         ws: The socket in use.
         opened_ns: Time at which the socket opened.
-        is_relay: Whether the gateway relays its own observations.
+        is_relay: Whether the server is a relay, which forwards its own observations of a cluster.
         has_message: Whether a message has been received.
         last_text: The last accepted message.
         renewal: Task that opens and reads `successor`, or None if no renewal is in progress.
@@ -601,7 +601,11 @@ class HeliosSession:
         await socket.send(text)
 
     async def _shutdown(self, gateway: GatewayClient) -> None:
-        """Close the socket, first waiting until that is safe for the gateway (wire.md §2, Closing)."""
+        """Close the socket.
+
+        A newly opened socket that has received nothing is kept for `MIN_SOCKET_AGE_S` first, because closing it sooner
+        can crash the Go gateway (wire.md §2, Closing).
+        """
         opening = self._opening
         socket = self._socket
         if opening is not None:

@@ -22,16 +22,25 @@ Closing it sooner can crash the Go gateway (wire.md §2, Closing).
 SUSPENDED_S: Final = 15.0
 """Gap in timer activity that indicates a system suspend or a frozen process."""
 SLOW_S: Final = 6.5
-"""Time without a complete message after which a status is overdue. If bytes are still arriving, the link is slow."""
+"""Time without a complete message after which the link counts as slow, provided that bytes are still arriving.
+
+A status message should have arrived within this time.
+"""
 BUFFERED_S: Final = 2.0
-"""Period after a suspend in which frames may come from a buffer, and so do not confirm that the peer is alive."""
+"""Time after waking from a system suspend during which frames do not confirm that the connection is alive.
+
+Such frames may be old data from a buffer.
+"""
 
 _RECEIVE_TIMEOUT_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
 _MIN_SOCKET_AGE_NS: Final = int(MIN_SOCKET_AGE_S * NS)
 _SUSPENDED_NS: Final = int(SUSPENDED_S * NS)
 _BUFFERED_NS: Final = int(BUFFERED_S * NS)
 _CONTROL_BYTES: Final = 256
-"""Allowance for WebSocket control frames, such as pings, which do not count as progress on a message."""
+"""Number of bytes that may arrive between messages without resetting the receive timeout.
+
+So few bytes may be WebSocket control frames, such as pings, rather than the start of a message.
+"""
 
 
 POLL_INTERVALS_S: Final = {
@@ -49,7 +58,7 @@ These add up to 0.6 requests per second, which is below the limit of 0.9 set by 
 MAX_HISTOGRAMS: Final = 4
 """Maximum number of histograms to poll.
 
-Each histogram needs its own request, as often as the metrics list, and so counts against the gateway's rate limit.
+Each histogram takes one extra request per metrics poll, which counts against the gateway's rate limit.
 """
 MIN_INTERVAL_S: Final = 1.1
 """Minimum interval between requests. Just over a second, because the gateway's rate limiter counts whole seconds."""
@@ -104,7 +113,7 @@ class SocketLiveness:
     def on_activity(self, now_ns: EpochNs) -> None:
         """Detect a system suspend, setting `resumed_ns` if the previous call was at least `SUSPENDED_S` ago.
 
-        Call this for every connection input.
+        Call this whenever `Connection` handles an input, so that a long gap means that the process was not running.
         """
         if self.opened_ns is not None and now_ns - self._last_activity_ns >= _SUSPENDED_NS:
             self.resumed_ns = now_ns
@@ -144,7 +153,8 @@ class SocketLiveness:
     def close_ns(self) -> EpochNs | None:
         """Time at which to close an abandoned socket, or None if it is in use, still opening or already closing.
 
-        A socket that has received a message can be closed immediately, otherwise `MIN_SOCKET_AGE_S` after it opened.
+        A socket that has received a message can be closed immediately. Any other socket must first have been open for
+        `MIN_SOCKET_AGE_S`.
         """
         if not self.is_unwanted or self.is_closing or self.opened_ns is None:
             return None
@@ -226,7 +236,8 @@ class PollScheduler:
         """Mark a request as in progress, and return the effect that sends it.
 
         Args:
-            call: The resource that is due. `METRICS` rotates between the whole list and each of `histograms`.
+            call: The resource that is due. Successive `METRICS` requests cycle through the metrics list and the
+                individual `histograms`.
             token: The bearer token, or "".
             now_ns: The current time, from which the next requests are scheduled.
         """

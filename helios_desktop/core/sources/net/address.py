@@ -13,7 +13,10 @@ from helios_desktop.core.model.observation import HELIOS_SOURCE
 Scheme = Literal["http", "https", "ssh"]
 
 PLUGIN_PORTS: Final[set[int]] = set()
-"""Ports claimed by plugins (`Source.ports`). A Helios address on one of these needs `ws://` or `wss://`."""
+"""Ports that select a plugin's source instead of Helios (`Source.ports`).
+
+To reach a Helios gateway on one of these ports, the address must start with `ws://` or `wss://`.
+"""
 
 _INVALID: Final = "This is not a server address: enter host:port or https://host:port, like localhost:8080."
 _HOST_NAME: Final = re.compile(r"[^\s/?#@\\:%\[\]<>\"'`^{|}\x00-\x20]+")

@@ -93,17 +93,16 @@ class RefusedPasswords:
     ) -> T:
         """Log in unless the password is blocked, and block it if the server rejects it.
 
-        Logins within a cluster are serialized until a gateway accepts the password. Until then, a rejection blocks the
-        password for the whole cluster. Afterwards it only affects the rejecting gateway, since each gateway may have
-        its own accounts.
+        A new password is tried on one gateway at a time, and a rejection blocks it for the whole cluster. Once any
+        gateway has accepted it, a rejection blocks it only for the rejecting gateway, which may have its own accounts.
 
         Args:
             credentials: The username and password that `log_in` sends.
             gateway: The server's `Address.name`.
             log_in: Sends the login request.
-            is_renewal: Whether this gateway has accepted the password before. A rejection then means that it was
-                changed, and blocks it globally. Renewals are also serialized, because a cluster's tokens expire
-                together.
+            is_renewal: Whether this gateway has accepted the password before. If so, a rejection means that the
+                password has changed, and blocks it for all servers. Renewals run one at a time, because a cluster's
+                tokens expire together and all its sessions would otherwise send the old password at once.
             cluster: Key shared by all gateways in the cluster.
 
         Returns:

@@ -34,7 +34,7 @@ class Endpoint:
         credentials: The login or token, which can be anonymous.
         tls: The certificates and verification settings.
         allows_plain_text: Whether secrets may be sent unencrypted to another machine.
-        opaque_token_life_s: The assumed lifetime of tokens that do not contain one.
+        opaque_token_life_s: The assumed lifetime of tokens without a readable expiry time.
         login_path: A URL path to try before the known login paths, or "".
         metrics_port: The server's metrics port, or 0 to try the usual ports.
     """
@@ -49,5 +49,8 @@ class Endpoint:
 
     @property
     def may_send_secrets(self) -> bool:
-        """Whether secrets may be sent: the connection is encrypted or possibly local, or the user allows plaintext."""
+        """Whether secrets may be sent to this server.
+
+        True if the connection uses TLS, the host may resolve to this machine, or the user allows plaintext.
+        """
         return self.address.is_encrypted or self.address.may_be_local or self.allows_plain_text

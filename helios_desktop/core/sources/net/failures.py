@@ -377,8 +377,8 @@ def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_fa
         rest_failure: The REST failure, or None if the request succeeded.
 
     Returns:
-        A `SOCKET_BLOCKED` failure if REST works; `rest_failure` if it is the gateway's own refusal; otherwise
-        `socket_failure`.
+        A `SOCKET_BLOCKED` failure if the REST request succeeded, or `rest_failure` if the gateway itself refused that
+        request. In all other cases, `socket_failure`.
     """
     if rest_failure is None:
         # A successful response rules out any diagnosis that applies to the whole address.

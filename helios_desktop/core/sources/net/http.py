@@ -31,14 +31,16 @@ CONNECT_TIMEOUT_S: Final = 10.0
 _MAX_COOKIES: Final = 20
 _MAX_TITLE_CHARACTERS: Final = 80
 _READ_BYTES: Final = 256 * 1024
-"""Read chunk size. It also limits how far ahead aiohttp decompresses."""
+"""Chunk size for reading response bodies. It also limits how much decompressed data aiohttp buffers."""
 
 
 class HttpClient:
     """HTTP client for a single server. Create it on a running event loop, and call `close` when done.
 
-    Secrets are only sent over TLS or directly to a loopback address, even if a server supplied the address. Other
-    requests with secrets fail with `Cause.PLAIN_TEXT` unless the endpoint allows plaintext. Redirects are not followed.
+    Unless the endpoint allows plaintext, a request with secrets must use TLS or go directly to a loopback address.
+    Otherwise it fails with `Cause.PLAIN_TEXT`. This also applies to addresses discovered from a server.
+
+    Redirects are not followed.
     Cookies are kept in memory to support load balancers with sticky sessions.
 
     Args:
@@ -117,7 +119,7 @@ class HttpClient:
     ) -> aiohttp.ClientWebSocketResponse:
         """Open a WebSocket, which the caller must close.
 
-        aiohttp follows a redirect here, unless one of the `middlewares` rejects it.
+        Unlike `request`, this follows redirects, unless the client's middleware rejects them.
 
         Args:
             url: The complete `ws://` or `wss://` URL on this server.

@@ -95,7 +95,8 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
 def _tunnel_diagnosis(cause: Cause, address: Address) -> Diagnosis:
     """Return `LOCAL_PORT` if a local tunnel may have caused the failure.
 
-    Connections are refused after a tunnel exits, and closed while its remote end is down.
+    A tunnel such as `ssh -L` fails in two ways. If it has exited, connections are refused. If its remote end is down,
+    connections are accepted and then closed.
     """
     may_be_tunnel = cause in {Cause.REFUSED, Cause.UNREACHABLE} and address.is_loopback and not address.is_socket
     return Diagnosis.LOCAL_PORT if may_be_tunnel else Diagnosis.NONE

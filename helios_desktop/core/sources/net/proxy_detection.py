@@ -37,7 +37,7 @@ def interception(status: int, location: str = "", host: str = "", *, is_foreign:
     Args:
         status: The HTTP status of the response.
         location: The `Location` header. Only its scheme and host are shown, since the rest can contain a secret.
-        host: The target host for an unencrypted request, otherwise "".
+        host: The requested host, used to recognize a redirect from HTTP to HTTPS. Pass "" if the request used TLS.
         is_foreign: Whether the response has a format that the expected server never sends, such as a web page. If
             False, only redirects, 407 and 511 are detected.
     """

@@ -21,15 +21,15 @@ _MAX_SEARCHED_CHARACTERS: Final = 4_096
 _MAX_KEPT_CHARACTERS: Final = 65_536
 """Maximum length of JSON text that is redacted string by string. Longer text is truncated or replaced."""
 _MAX_FIELDS: Final = 16
-"""Maximum number of fields scanned for short secrets in a regular message."""
+"""Maximum number of `_SENSITIVE_FIELDS` matches that `Redactor.data` redacts in one message."""
 _MAX_MATCHED_CHARACTERS: Final = 100_000
-"""Maximum total length of partial matches in one text, after which the whole text is redacted.
+"""Maximum number of characters matched against secrets in one text. Beyond it, the whole text is redacted.
 
 This bounds CPU time, because a malicious server can craft a token and an error message that match at every position.
 """
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
-"""Length at which a secret's prefix is redacted regardless of what follows it."""
+"""Minimum length at which a partial secret is always redacted, because the match is unlikely to be a coincidence."""
 _MIN_TOKEN_CHARACTERS: Final = 16
 _KEY: Final = re.compile(r"[\w+/]{16}|[0-9a-f]{12}")
 _CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.)")
@@ -65,8 +65,9 @@ class Redactor:
     def set_cookies(self, cookies: Mapping[str, str]) -> None:
         """Set the cookies to redact, as a mapping from name to value.
 
-        A value without its `name=` is redacted only if it looks like a random key, and not in ordinary data, because a
-        load balancer's cookie can be the name of a node.
+        Each `name=value` pair is treated as a secret. A bare value needs more care, because a load balancer may use a
+        node's name as the value. It is redacted only if it looks like a random key, and only in errors and in fields
+        such as "message" or "token".
         """
         pairs = (f"{name}={value}" for name, value in cookies.items())
         self._cookie_values = frozenset[str]().union(*map(_encoded_forms, filter(_KEY.search, cookies.values())))

@@ -104,9 +104,9 @@ class RetryScheduler:
 
     Pass each connection change to `on_change`, and periodically reconnect the sessions that `take_due` returns.
 
-    A password that the server itself refused and an unsupported address are never retried. Logins that may lock an
-    account are retried one at a time, with long pauses, because the members share their accounts.
-    When one such login succeeds, the others become due.
+    Permanent failures, such as a wrong password, are never retried (see `is_final`). If a proxy intercepted the login,
+    repeated attempts could lock the account that all members share. Such sessions therefore retry one at a time, with
+    long pauses. As soon as one succeeds, the others retry immediately.
 
     Args:
         has_user: Whether the application is interactive. If so, setup errors such as a missing login are retried only
@@ -156,9 +156,10 @@ class RetryScheduler:
         return change if is_open else replace(change, attempt=max(change.attempt, self._attempts[session]))
 
     def take_due(self, now_ns: int) -> list[str]:
-        """Return the names of sessions due to reconnect, and postpone their next retry by `MAX_LOGIN_RETRY_S`.
+        """Return the names of the sessions that are due to reconnect.
 
-        `now_ns` is the current time on the monitor's steady clock (`steady_ns`), as in `on_change`.
+        Each is rescheduled for `MAX_LOGIN_RETRY_S` later, in case it fails the same way again and so never triggers
+        `on_change`. `now_ns` must come from the monitor's steady clock (`steady_ns`).
         """
         due = [session for session, at_ns in self.waiting.items() if at_ns is not None and at_ns <= now_ns]
         for session in due:

@@ -10,7 +10,9 @@ from helios_desktop.core.sources.net.tls import Tls
 
 @dataclass(frozen=True, order=True)
 class Destination:
-    """A host (on any port) and its TLS verification settings. The field names are stored in the keyring.
+    """A host (on any port) and its TLS verification settings.
+
+    Instances are stored in the keyring, so the fields must not be renamed.
 
     Attributes:
         host: The normalized host name or IP address, or the path of a socket.
@@ -73,7 +75,8 @@ class Scope:
 
     Attributes:
         approved: The destinations that the user has approved.
-        temporary: The exact destinations that command-line TLS options allow for this run. They are never stored.
+        temporary: The approved destinations with the command-line TLS options applied. They must match exactly, and are
+            valid only for this run.
     """
 
     approved: frozenset[Destination] = frozenset()

@@ -67,7 +67,8 @@ class Tls:
     def context(self, protocol: str = HTTP_1) -> ssl.SSLContext:
         """Return a cached SSL context, reloading it if any certificate file has changed.
 
-        The certificate and key are not replaced atomically, so the previous context is kept if reloading fails.
+        If reloading fails, the previous context is returned. This can happen during a renewal, when the certificate has
+        been replaced but its key has not.
 
         Args:
             protocol: The ALPN protocol to offer: `HTTP_1` or `HTTP_2`.
@@ -148,10 +149,10 @@ SYSTEM_TLS: Final = Tls()
 
 @contextmanager
 def _readable(path: str) -> Iterator[str]:
-    """Yield a readable path for `path`, even if it is an already consumed pipe, as with the shell's `<(…)`.
+    """Yield a path from which the contents of `path` can be read, even if they have been read before.
 
-    Pipe contents are cached and replayed through a new pipe, so that private keys never reach the disk. Raises
-    `OSError`.
+    A pipe, such as the shell's `<(…)`, can only be read once. Its contents are cached in memory and served through a
+    new pipe, so that private keys never reach the disk. Raises `OSError`.
     """
     if not path or not Path(path).is_fifo():  # "" means the working directory, which may be inaccessible
         yield path

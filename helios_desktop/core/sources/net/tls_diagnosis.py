@@ -19,7 +19,10 @@ from helios_system.timeouts import wait_at_most
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
-"""Time to wait for a post-handshake rejection, in addition to twice the handshake duration."""
+"""Time to wait after a TLS handshake for the server to reject the client certificate.
+
+`find_rejection` adds twice the handshake's duration to allow for slow links.
+"""
 _HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 """HTTP/2 connection preface with empty settings. It is not a request, but any HTTP server responds to it."""
 _TLS_ALERT: Final = b"\x15"
@@ -209,7 +212,8 @@ async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> 
 async def _responds_in_plain_text(address: Address) -> bool:
     """Return whether the port responds without TLS.
 
-    A tunnel whose other end is down also closes the connection during the handshake, but never responds.
+    This distinguishes a plaintext server from a tunnel whose remote end is down. Both close the connection during a TLS
+    handshake, but only the server answers in plaintext.
     """
     receiver = Receiver()
     with suppress(CallError, *CONNECT_ERRORS):

@@ -18,11 +18,20 @@ from helios_desktop.etcd.live.rpc.calls import Call
 from helios_desktop.etcd.live.rpc.proxy_detection import find_http_1_proxy
 
 MAX_RESPONSE_BYTES: Final = 256 * 1024
-"""Maximum bytes received between two calls. A status is about 100 bytes, and a member list 100 per member."""
+"""Maximum number of bytes that the server may send from the start of one call to the start of the next.
+
+For comparison, a status response is about 100 bytes, and a member list is about 100 bytes per member.
+"""
 MAX_OVERHEAD_BYTES: Final = 8 * 1024
-"""Maximum bytes of headers and control frames, which decode far more slowly than data. A response has about 400."""
+"""Maximum bytes of HTTP/2 headers and control frames per call. A normal response uses about 400.
+
+They have their own limit because they take far longer to decode than data frames.
+"""
 _FRAME_OVERHEAD_BYTES: Final = 64
-"""Overhead charged per frame. Decoding an empty frame takes as long as decoding this many header bytes."""
+"""Fixed cost of each frame, counted against `MAX_OVERHEAD_BYTES`.
+
+Even an empty frame takes as long to decode as 64 bytes of headers.
+"""
 _MAX_LATE_CALLS: Final = 8
 _FRAME_HEADER_BYTES: Final = 9
 _DATA_FRAME: Final = 0
@@ -39,7 +48,8 @@ class _FrameLimiter:
     """Limiter that checks incoming HTTP/2 frames before they are decoded (RFC 9113 §4.1).
 
     Attributes:
-        waiting: The number of calls made since the last response. A frozen member answers them all when it resumes.
+        waiting: The number of calls made since the last response. The overhead limit grows with this number, because a
+            frozen member answers all pending calls at once when it resumes.
     """
 
     def __init__(self) -> None:
@@ -57,7 +67,7 @@ class _FrameLimiter:
         self._overhead = 0
 
     def count(self, data: bytes) -> Failure | None:
-        """Account for received data. Return a `Failure` if it must be rejected, or None if it is safe to decode."""
+        """Count `data` against the size limits, and return a `Failure` to reject it or None to accept it."""
         self._received += len(data)
         if self._received > MAX_RESPONSE_BYTES:
             return _TOO_LARGE

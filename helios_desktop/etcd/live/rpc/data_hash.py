@@ -11,10 +11,10 @@ DATA_HASH_TIMEOUT_S: Final = 600.0
 
 
 async def hash_data(shared: EtcdClient, revision: int, comparison: int) -> str:
-    """Request the data hash at `revision`, and return it as observation text.
+    """Request the data hash at `revision`, and return it as the JSON form of a `DataHashResponse`.
 
-    Falls back to the latest revision if `revision` has been compacted. Uses a dedicated connection, because the member
-    has to read its whole database. Raises `CallError` on failure.
+    If `revision` has been compacted, the latest revision is hashed instead. Hashing reads the member's whole database,
+    so this slow call gets its own connection. Raises `CallError` on failure.
     """
     client = shared.with_own_connection()
     try:

@@ -16,9 +16,10 @@ from helios_desktop.etcd.rules.metrics import find_alarm
 from helios_protocol.sorting import sorted_names
 
 _CONFIRMATIONS: Final = 3
-"""Number of revision mismatches required before the rule fires. This gave no false alarms in our tests.
+"""Number of consecutive revision mismatches required before the rule fires.
 
-etcd reads the revision before the indices, so a single sample may be too low.
+etcd reads the revision before the log indices, so a write in between can cause a single false mismatch. Requiring three
+gave no false alarms in our tests.
 """
 
 

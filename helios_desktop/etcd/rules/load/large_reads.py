@@ -26,11 +26,20 @@ _MIN_MEMORY: Final = 200 * MB  # heuristic: in that test, memory usage grew from
 _BACKUP_PART_BYTES: Final = 33_000  # etcd sends backups in 32 KiB chunks (`snapshotSendBufferSize`), plus headers
 _LINGERS_NS: Final = 10 * NS  # heuristic: bridges the pauses between reads
 _BEFORE_NS: Final = 180 * NS
-"""Window whose lowest memory usage is the baseline. Matches the 3 min of detailed samples in `MemberReport.trend`."""
+"""Length of the period before the large reads in which the lowest memory usage is taken as the baseline.
+
+`MemberReport.trend` keeps detailed samples for the same 3 min.
+"""
 
 
 class _LargeReads(NamedTuple):
-    """The measurements that contain large reads, a lower bound on the bytes sent, and the number of reads."""
+    """Summary of the large reads that a member served.
+
+    Attributes:
+        measurements: The measurements with heavy read traffic.
+        sent_bytes: A lower bound on the total size of the responses.
+        read_count: The number of read requests.
+    """
 
     measurements: list[Measurement]
     sent_bytes: int
@@ -40,8 +49,8 @@ class _LargeReads(NamedTuple):
 def _large_reads(measurements: Sequence[Measurement]) -> _LargeReads | None:
     """Return the large reads in these measurements, or None if they are too few or too small.
 
-    etcd counts a response when it is ready, which may be seconds before it counts the bytes. The read count therefore
-    includes the measurement before each burst of traffic.
+    etcd's response counter can increase seconds before its sent bytes counter does. Reads from the measurement just
+    before each burst of traffic are therefore counted too.
     """
     if sum(measurement.client_bytes for measurement in measurements) < _MIN_BYTES:
         return None

@@ -18,7 +18,10 @@ from helios_protocol.timestamps import NS
 
 _MANY: Final = 10_000  # heuristic: in our test, 40,000 watchers doubled a member's memory usage
 _LEAKS: Final = {45 * 60 * NS: (1_000, 0.05), 3 * 60 * NS: (5_000, 0.25), 30 * NS: (5_000, 0.5)}
-"""Minimum watcher growth as (count, fraction), by window length. Shorter windows require steeper growth."""
+"""Leak thresholds, as a map from window length to (minimum new watchers, minimum relative growth).
+
+Shorter windows require steeper growth.
+"""
 
 
 def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:

@@ -53,7 +53,8 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 def _ends(context: RuleContext, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
     """Return the member that all missing links have in common, or both ends of a single broken link.
 
-    This has to be inferred, because link counts do not identify the peer.
+    Each member's metrics show how many links it has, but not to which peers, so the result is inferred from all
+    members' counts. It is empty if the counts are inconclusive.
     """
     earlier_ends = tuple(node for node in missing if context.recent(node, "broken_link", STABLE_NS))
     if earlier_ends:
@@ -82,7 +83,8 @@ def _ends(context: RuleContext, missing: Mapping[str, int], peers: int) -> tuple
 def _recently_faulty(context: RuleContext) -> set[str]:
     """Return the members that were recently lost or showed symptoms of packet loss.
 
-    A full link count does not confirm their recovery, since delayed heartbeats on one link can mask a missing link.
+    They are included even if all their links appear to be back. Links are counted from heartbeats, so a burst of
+    delayed heartbeats on one link can hide that another link is down.
     """
     recent_spans = (span for span in context.state.recent_findings if span.last_ns > context.now_ns - _RECONNECT_NS)
     nodes = {span.node for span in recent_spans if span.is_lost or span.cause == "packet_loss"}
@@ -114,7 +116,7 @@ def _count_unexplained_links(context: RuleContext, node: str, report: MemberRepo
 
 
 def _has_all_links(context: RuleContext, node: str) -> bool:
-    """Return whether the member's link count is known and accounts for every peer that is not lost."""
+    """Return whether the member is missing no more links than there are lost members, or False if unknown."""
     if not is_measured(context, node) or context.evidence.measurements(node)[-1].links is None:
         return False
     return context.evidence.missing_links(node) <= sum(member.is_lost for member in context.members.values())

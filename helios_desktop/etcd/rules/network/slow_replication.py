@@ -33,11 +33,14 @@ _TIMES_USUAL: Final = 3  # heuristic: avoids flagging links that are merely long
 _PROBE_NS: Final = 30 * NS
 """Interval at which etcd publishes the moving average of its peer round-trip times.
 
-After a network delay ends, each published value is a third of the previous one.
+The average lags behind the network: after a delay ends, it only falls to a third of its value per interval.
 """
 _FADING: Final = 0.6  # heuristic: between that decay ratio and a steady value
 _OTHER_CAUSES: Final = ("frozen", "overload", "partitioned", "starved", "unreachable")
-"""Other faults that delay the probes and inflate the next four averages."""
+"""Causes other than a slow network that increase a member's measured round-trip times.
+
+etcd publishes a moving average, so the times are ignored for four `_PROBE_NS` intervals after such a fault.
+"""
 _FAST_SYNC_MS: Final = 50.0  # heuristic: a tenth of the slow write threshold
 
 
@@ -46,9 +49,10 @@ def _find(context: RuleContext) -> list[Finding]:
 
 
 def _slow_probes(context: RuleContext) -> Iterator[Finding]:
-    """Return findings for links whose probes show high round-trip times.
+    """Return a finding for each link on which etcd measures high round-trip times.
 
-    Both ends must agree, because the peers of a paused process measure long round trips while it measures none.
+    The members at both ends must measure a high time. This rules out a paused process, for which only its peers measure
+    long round trips.
     """
     slow_links = {}
     for ends in combinations(sorted(context.members), 2):

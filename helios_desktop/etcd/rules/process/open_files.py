@@ -72,7 +72,8 @@ def _find(context: RuleContext) -> Iterator[Finding]:
 def _counts_files(context: RuleContext, node: str) -> bool:
     """Return whether the member currently reports its open file count.
 
-    Counting needs a free file descriptor, so a missing count does not mean that the member has recovered.
+    etcd needs a free file descriptor to count its open files. A member that reports no count may therefore still be at
+    its limit.
     """
     measurements = context.evidence.measurements(node)
     return bool(measurements) and measurements[-1].open_files is not None

@@ -32,9 +32,9 @@ _IN_A_ROW: Final = 3
 Two are not enough, because a single one-second spike can span two measurements.
 """
 _MOST_MEASUREMENTS: Final = 12
-"""Number of the 16 retained measurements that must have a slow p99 for the disk to count as slow.
+"""Number of measurements, out of the last 16, with a high p99 write time at which the disk counts as slow.
 
-A spike every 10 s affects at most 8 measurements, so it stays below this threshold.
+The threshold excludes periodic spikes: one spike every 10 s affects at most 8 of the 16 measurements.
 """
 _RECOVERY_NS: Final = 8 * NS
 """Period of fast writes after which the finding clears. Prevents flapping."""

@@ -31,9 +31,10 @@ _LONG_NS: Final = 15 * MINUTE_NS
 includes a compaction.
 """
 _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * MINUTE_NS: 30 * MINUTE_NS, 30 * NS: 3 * MINUTE_NS}
-"""Remaining time until the database is full at which a finding is raised, by the length of the growth window.
+"""Map from the length of a growth window to how far ahead its growth is extrapolated.
 
-The 4 h value matches etcd's own Prometheus alert rules. The others are heuristics to detect rapid growth sooner.
+For example, a finding is raised if the growth rate of the last 15 min would fill the database within 4 h. The 4 h value
+matches etcd's own Prometheus alert rules. The others are heuristics to detect rapid growth sooner.
 """
 _MAX_FORECAST_NS: Final = 60 * DAY_NS  # heuristic: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
@@ -86,8 +87,8 @@ class SpaceUse(NamedTuple):
     """The main consumer of database space.
 
     Attributes:
-        kind: Live `KEYS`, their `HISTORY`, or the `GAPS` that a compaction leaves in the file.
-        cause: The name of the corresponding rule, or "" if the evidence is insufficient.
+        kind: `KEYS` for current values, `HISTORY` for old revisions, or `GAPS` for free space left by compaction.
+        cause: The rule that reports this problem, such as `key_flood`, or "" if the evidence is insufficient.
     """
 
     kind: str
@@ -192,7 +193,10 @@ def forecast_text(report: MemberReport) -> str:
 
 
 def _late_growth_content(report: MemberReport, growth: SteadyGrowth) -> SpaceUse | None:
-    """Classify a period of growth, skipping its first third, in which a client may have created its initial keys."""
+    """Classify a period of growth as new keys or old revisions, or return None if unclear.
+
+    The first third of the period is ignored, because a client may create its keys first and then only update them.
+    """
     since_ns = (2 * growth.first.at_ns + growth.last.at_ns) // 3
     first = next(usage for usage in report.trend if usage.at_ns >= since_ns)
     return _growth_content(first, growth.last)
@@ -201,7 +205,7 @@ def _late_growth_content(report: MemberReport, growth: SteadyGrowth) -> SpaceUse
 def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
     """Classify the growth between two samples as new keys or history, or return None if unclear.
 
-    This is an estimate: only counts are known, and a few values may be very large.
+    The result is estimated from the numbers of keys and writes, so it can be wrong if a few values are very large.
     """
     if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
         return None
@@ -260,14 +264,21 @@ def find_content(report: MemberReport) -> SpaceUse | None:
 
 
 def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
-    """Return the clue that selects the rule's advice variant for `content`, if known."""
+    """Return a clue that describes what fills the database, or an empty tuple if `content` is None.
+
+    The clue's kind includes `content.kind`, so that the user gets the advice for freeing that kind of space.
+    """
     if content is None:
         return ()
     return (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
 
 
 def find_space_shortage(context: RuleContext, rule: str) -> Iterator[Finding]:
-    """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
+    """Yield a finding if the database is nearly full or will be full soon.
+
+    Several rules call this function, each passing its own name as `rule`. Only the rule that matches the cause gets a
+    finding, so the shortage is reported once.
+    """
     share, node = fullest(context)
     open_cause = next((cause for cause in _CAUSES if context.recent("", cause, STABLE_NS)), "")
     if not node or (open_cause in _ROOT_CAUSES and open_cause != rule):
@@ -333,5 +344,8 @@ def _is_urgent(context: RuleContext, report: MemberReport) -> bool:
 
 
 def remedies(*last: Step) -> dict[str, Variant]:
-    """Return the advice for each kind of content that can fill the database, followed by `last`."""
+    """Return the advice for freeing space, keyed by `SpaceUse.kind`.
+
+    The steps in `last` are appended to each list of advice.
+    """
     return {kind: Variant(advice=(*steps, *last)) for kind, steps in REMEDIES.items()}

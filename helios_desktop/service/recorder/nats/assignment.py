@@ -1,6 +1,7 @@
 """Assign clusters and alert leases to recorders by rendezvous hashing.
 
-Performs no I/O. Each recorder computes the assignment independently.
+Only the recorder that holds a cluster's lease sends its alerts. Each recorder computes the assignment independently.
+This module performs no I/O.
 """
 
 from collections.abc import Mapping
@@ -40,8 +41,9 @@ class Presence(Struct, frozen=True):
 def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> bool:
     """Return whether a recorder should monitor a cluster.
 
-    A recorder starts if it ranks in the top two, by rendezvous hashing, among those configured for the cluster. It
-    stops only when two higher-ranked recorders have an equal or better `WatchQuality`.
+    Rendezvous hashing ranks the recorders configured for the cluster, and the top two start monitoring it. A recorder
+    that drops out of the top two continues until two higher-ranked recorders have taken over with an equal or better
+    `WatchQuality`.
 
     Args:
         recorder: The name of a recorder that has the cluster in its configuration.

@@ -102,9 +102,10 @@ class NatsClient(Client):
         old_style: bool = False,
         headers: dict[str, Any] | None = None,
     ) -> Msg:
-        """Call nats-py's `Client.request`, with the same arguments and errors, but never lose a cancellation.
+        """Publish `payload` on `subject`, and wait up to `timeout` seconds for the first reply.
 
-        Publishes `payload` on the NATS `subject`, and waits up to `timeout` seconds for the first reply.
+        Arguments and errors are the same as for nats-py's `Client.request`. That method can swallow a task's
+        cancellation, so this override makes sure that `CancelledError` is raised.
         """
         with cancellable():
             return await super().request(subject, payload, timeout, old_style, headers)
@@ -203,8 +204,8 @@ class NatsConnection:
 
         Args:
             error: The failure to describe.
-            is_alone: True if the recorder is running standalone. False if only JetStream has failed, so that alerts and
-                recordings cannot be stored.
+            is_alone: True if the recorder has lost contact with NATS and its peers. False if only JetStream has failed,
+                so that alerts and recordings cannot be stored.
         """
         reason = Redactor(self.nats_config.password, self.nats_config.token).detail(error_text(error))
         if isinstance(error, PlainTextError):

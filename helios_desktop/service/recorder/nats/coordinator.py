@@ -35,7 +35,7 @@ from helios_system.tasks import Tasks, keep_running, run_until_first_completed
 RENEWAL_S: Final = 1.0
 EXPIRY_S: Final = 5.0
 _ELECTION_S: Final = 15.0
-"""Grace period for a JetStream leader election. Longer write failures are reported as a problem."""
+"""Time for which JetStream writes may fail before a problem is reported, to allow for a NATS leader election."""
 _LISTENING_STEPS: Final = 25
 """Number of short sleeps at startup, during which this recorder discovers its peers.
 
@@ -52,7 +52,8 @@ _log = logging.getLogger(__name__)
 class Peers:
     """Tracks which other recorders are alive.
 
-    Pass each presence from NATS to `renew`, and call `expire` every `RENEWAL_S`.
+    Each recorder regularly publishes a `Presence` record to NATS. Pass these records to `renew`, and call `expire`
+    every `RENEWAL_S`.
 
     Attributes:
         live: The latest presence of each live recorder, by name.
@@ -91,8 +92,9 @@ class Peers:
     def expire(self, now_s: float) -> None:
         """Remove recorders that have not renewed their key within `EXPIRY_S`, and update `changed`.
 
-        Call this every `RENEWAL_S`. Any delay beyond two such periods is treated as a local stall and does not count
-        towards expiry. `now_s` is the current monotonic time, as in `renew`.
+        Call this every `RENEWAL_S`. If calls are more than `2 * RENEWAL_S` apart, this process is assumed to have
+        stalled. The excess time is ignored, so that the stall does not expire healthy peers. `now_s` is the current
+        monotonic time, as in `renew`.
         """
         stalled_s = max(0.0, now_s - self._checked_s - 2 * RENEWAL_S)
         self._checked_s = now_s
@@ -145,7 +147,7 @@ class Coordinator:
         self._configurations: dict[str, str] = {}
         self._is_running = False
         self._echo_s = math.inf
-        """Monotonic time at which NATS last echoed this recorder's presence."""
+        """Monotonic time at which this recorder last received its own `Presence`, confirming that NATS works."""
         self._stored_s = math.inf
         """Monotonic time at which JetStream last stored this recorder's presence."""
 

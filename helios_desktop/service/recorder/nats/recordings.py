@@ -140,8 +140,8 @@ class SharedRecordings:
             hour: The number of the hour since the epoch.
 
         Returns:
-            True if there was nothing to add. False after a failure, and also after an upload: another recorder may have
-            overwritten it, so a later call must confirm it.
+            True if NATS already has all of the journal's data for this hour, or False if the caller must call again.
+            Even a successful upload returns False, because another recorder may overwrite it.
         """
         within = hour * HOUR_NS, (hour + 1) * HOUR_NS
         try:
@@ -278,9 +278,10 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_RecordedSpan]:
 
 
 def _without_missed_slots(spans: Sequence[_RecordedSpan], others: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
-    """Return `spans` without the time slots in which only the spans in `others` have data from the cluster.
+    """Remove the time slots from `spans` that lack cluster data but for which `others` have data.
 
-    A recorder that is partitioned from the cluster keeps recording, so a span may contain no cluster data.
+    A recorder keeps recording even when it cannot reach the cluster. Removing these empty slots lets another recorder's
+    data replace them.
     """
     slots_with_data = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
     parts = []
@@ -303,8 +304,8 @@ def _whole_slots(span: _RecordedSpan) -> range:
 def _choose(spans: Sequence[_RecordedSpan]) -> list[_RecordedSpan]:
     """Select non-overlapping parts of `spans` that together cover the same time ranges.
 
-    The selection switches between files as rarely as possible, because each switch starts a new run in the merged
-    recording.
+    The selection switches between files as rarely as possible, because each switch appears in the merged recording as a
+    restart of monitoring.
     """
     parts: list[_RecordedSpan] = []
     while spans:

@@ -84,7 +84,7 @@ class SharedAlerts:
             self.is_loading = True
 
     def check(self) -> None:
-        """Schedule a write of the notifier's `shared_log` to NATS if it has changed, or a read if one is outstanding.
+        """Schedule any pending synchronisation of the notification log with NATS.
 
         Call this regularly within `sharing`. It neither waits nor raises: a background task does the work, and the next
         call retries after a failure.
@@ -104,8 +104,8 @@ class SharedAlerts:
             data: The packed value of the cluster's key; empty if the key has no value.
 
         Returns:
-            True if `data` already contains everything the notifier would write. False outside `sharing`, and for a
-            corrupt or incomplete value, which the next `check` replaces.
+            Whether the log in NATS is up to date. If it is corrupt or lacks local entries, the result is False and the
+            next `check` rewrites it. Always False outside `sharing`.
         """
         if self._notifier is None:
             return False

@@ -117,10 +117,11 @@ class SharedCluster(ObservedCluster):
 
     @property
     def is_mine(self) -> bool:
-        """Whether this recorder evaluates the cluster's alerts. True from assignment until handover completes.
+        """Whether this recorder is responsible for evaluating the cluster's alerts.
 
-        Also True for a standby recorder, which evaluates alerts but does not send them. False if the cluster is
-        monitored only for local clients.
+        Responsibility starts when the cluster is assigned to this recorder, and ends once other recorders have taken
+        over. A standby recorder is also responsible, although it sends no alerts. Monitoring the cluster only to serve
+        clients does not count.
         """
         return self._runs("alerts")
 
@@ -146,7 +147,7 @@ class SharedCluster(ObservedCluster):
             self.reconcile()
 
     def keep_watched(self) -> None:
-        """Request a monitor for the next `LINGER_S` seconds. Call it repeatedly while a client needs live data.
+        """Keep the cluster monitored for the next `LINGER_S` seconds. Call repeatedly while a client needs live data.
 
         The next `reconcile` starts the monitor. The request does not turn on alerts.
         """
@@ -190,7 +191,7 @@ class SharedCluster(ObservedCluster):
     def readiness(self) -> ClusterReadiness:
         """Return the checks of `ObservedCluster.readiness`, plus whether NATS is available.
 
-        After startup, the result has no checks if this recorder is not responsible for the cluster (see `is_mine`).
+        Once peer discovery has finished, the checks are skipped for a cluster that is left to other recorders.
         """
         if not (self.is_mine or self._coordinator.is_starting):
             return _NOT_MINE[self._monitor is not None]
@@ -200,8 +201,9 @@ class SharedCluster(ObservedCluster):
     def overview(self) -> dict[str, Any]:
         """Return the web page's data, in the format of `Overview.describe`, without waiting.
 
-        For an unassigned cluster, this queries another recorder in the background and returns its cached response, if
-        fresh. Without any data, the result describes an unknown state and has `is_reading` set.
+        If another recorder is responsible for the cluster, request its overview in the background and return its
+        previous response, unless that has expired. If no data is available yet, return a placeholder with unknown
+        health and the loading flag `is_reading` set.
         """
         if not self.is_mine:
             if not self._runs("overview"):

@@ -67,7 +67,7 @@ def describe_shared(data: bytes, config: ClusterConfig, recorder: str) -> dict[s
     Args:
         data: Untrusted `pack_overview` output from the other recorder.
         config: This recorder's configuration of the cluster.
-        recorder: The other recorder's name, for the text of `problems`.
+        recorder: The other recorder's name, used in messages about its failing readiness checks.
 
     Raises:
         SharingError: The data is corrupt.

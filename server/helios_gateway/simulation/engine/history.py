@@ -95,8 +95,8 @@ class RpcTimings:
     def add(self, duration_s: float, now: float) -> None:
         """Record a successful round trip that ended at `now`, in simulated seconds.
 
-        The two oldest timed-out requests, if any, count as answered now in `RpcRecord.waited_s`. That imitates the Go
-        server, whose requests wait until the peer is back.
+        The Go server's requests to an unreachable peer hang until the peer is back. To imitate this, each success also
+        completes up to two timed-out requests, oldest first, and adds their waiting times to `RpcRecord.waited_s`.
         """
         self.waited.append(duration_s)
         self.waited += (now - self.hung_since.popleft() for _request in range(min(2, len(self.hung_since))))
@@ -156,8 +156,8 @@ def _percentile(sorted_values: list[float], fraction: float) -> float:
 class PeerTimings:
     """Round-trip time collector for one peer, with an `RpcTimings` per RPC type.
 
-    The caller updates the attributes directly, and reads the statistics with `to_record`. The totals take
-    their durations from `recent`, so each round trip must also be appended there, in seconds.
+    Record each round trip twice: add it to the `RpcTimings` of its type, and append its duration in seconds to
+    `recent`. `to_record` computes the statistics across all types from `recent`.
     """
 
     def __init__(self) -> None:
@@ -223,7 +223,10 @@ class RoundTrips:
             peer.consecutive_errors = peer.consecutive_refusals = 0
 
     def connection_refused(self, request: Request) -> None:
-        """Record that a request's connection was refused. `expire` also counts the request as an error."""
+        """Record that a request's connection was refused.
+
+        The request stays pending, so `expire` later counts it as an error too.
+        """
         if request.request_id in self._pending:
             self._peers[request.receiver].consecutive_refusals += 1
 

@@ -85,7 +85,7 @@ class SimulatedNode:
     Attributes:
         raft: The server, or None while the process is stopped.
         is_frozen: Whether the process is suspended. It keeps its state, and handles arriving messages after `thaw`.
-        metrics: The latest values that clients have reported, by name.
+        metrics: The custom metrics that the simulated clients last reported, by name.
         disk_delay_s: The injected disk write latency, or 0 for a normal disk.
     """
 
@@ -175,7 +175,8 @@ class SimulatedNode:
     def _drop_old_applied(self, now: float) -> None:
         """Discard outdated (time, applied index) pairs from `_applied`.
 
-        A slow disk is simulated by reporting the applied index from `disk_delay_s` ago, which is then the first item.
+        A slow disk is simulated by reporting the applied index from `disk_delay_s` ago. After this call, the first pair
+        holds that index.
         """
         applied = self._applied
         while len(applied) > 1 and applied[1][0] <= now - self.disk_delay_s:
@@ -189,7 +190,7 @@ class SimulatedNode:
         """Ask this node, as leader, to add (`is_add`) or remove the member named `voter`.
 
         Returns:
-            True once the change is committed; until then, repeat the call. False also if the process is stopped.
+            Whether the change is committed. Repeat the call until it is. A stopped node always returns False.
         """
         if self.raft is None:
             return False

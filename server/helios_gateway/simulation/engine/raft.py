@@ -43,7 +43,8 @@ class FollowerProgress:
         last_contact_s: The time of the last reply to an AppendEntries or InstallSnapshot of this term.
         next_snapshot_s: The earliest time to send another snapshot, since the previous one may still be in flight.
         round_started_s: The start of the learner's current catch-up round.
-        round_last_index: The last index of that round (Raft thesis, 4.2.1); -1 for a voter.
+        round_last_index: The log index that the learner must reach to finish that round (Raft thesis, 4.2.1), or -1 if
+            the peer is already a voter.
     """
 
     def __init__(self, peer: str, next_index: int, now: float) -> None:
@@ -56,9 +57,11 @@ class FollowerProgress:
         self.round_last_index = -1
 
     def start_round(self, last_index: int, now: float) -> None:
-        """Start a catch-up round at `now`, in simulated seconds. It ends when the learner has `last_index`.
+        """Start a round of replication that brings a learner up to date (Raft thesis, 4.2.1).
 
-        Pass the last index of the leader's log (Raft thesis, 4.2.1).
+        Args:
+            last_index: The last index of the leader's log. The round ends when the learner has this entry.
+            now: The current time, in simulated seconds.
         """
         self.round_started_s = now
         self.round_last_index = last_index
@@ -355,8 +358,8 @@ class Raft:
     def _can_campaign(self) -> bool:
         """Return whether this server may start an election, which requires being a voter.
 
-        A server whose removal is uncommitted still counts as a voter: if no other server has that entry, it is the only
-        one that can win (Raft thesis, 4.2.2).
+        A server still counts as a voter until its removal is committed. If the removal entry has not been replicated,
+        this server has the newest log, and may be the only one that can win (Raft thesis, 4.2.2).
         """
         index, latest = self.storage.configurations[-1]
         if self.id in latest.voters:
@@ -575,9 +578,10 @@ class Raft:
     # Membership changes and leadership transfer: the leader
 
     def _finish_round(self, leader_state: LeaderState, progress: FollowerProgress, now: float) -> None:
-        """Promote a learner if its last catch-up round was short, or start another round (thesis, 4.2.1).
+        """Promote a learner to voter if it has caught up, or start another catch-up round (Raft thesis, 4.2.1).
 
-        A round is short if it took less than an election timeout, or if the log has not grown since.
+        The learner has caught up if the round took less than an election timeout, or if the leader's log did not grow
+        during the round.
         """
         last_index = self.storage.log.last_index
         if now - progress.round_started_s >= self._settings.election_min_s and progress.match_index < last_index:

@@ -121,8 +121,8 @@ class Storage:
         voted_for: The candidate voted for in this term, or "".
         log: The entries that were not compacted.
         snapshot: The latest snapshot; initially an empty snapshot with index 0.
-        configurations: The index and value of each configuration that a truncation could restore, oldest first. The
-            last is in use.
+        configurations: (log index, configuration) pairs, oldest first. The last is the current membership. Earlier
+            pairs are kept because truncating the log can undo a membership change.
     """
 
     def __init__(self, configuration: Configuration) -> None:
@@ -213,8 +213,8 @@ class RaftSettings(Struct, frozen=True):
         snapshot_threshold: The number of applied entries between snapshots. Each server adds up to 40% at random.
         trailing_entries: The number of log entries retained before a snapshot, for slightly lagging followers.
         max_append_entries: The maximum number of entries in one AppendEntries request.
-        check_quorum: Whether a leader steps down without a quorum, and voters that have a leader ignore elections. The
-            Go gateway does neither.
+        check_quorum: Whether to enable two safeguards that the Go gateway lacks. A leader steps down when it loses its
+            quorum, and a server ignores vote requests while it has an active leader.
     """
 
     heartbeat_s: float = 0.1
@@ -276,7 +276,8 @@ class RequestVote(_Rpc, frozen=True, gc=False):
     Attributes:
         last_index: The index of the candidate's last log entry.
         last_term: The term of that entry.
-        is_transfer: Whether the leader asked for this election, so that voters accept it although they have a leader.
+        is_transfer: Whether the election is part of a leadership transfer. If so, servers consider the request even
+            while they have an active leader.
     """
 
     last_index: int

@@ -105,14 +105,16 @@ SimulationEvent = StateChanged | PeerChanged | SnapshotTaken | MetricsChanged | 
 
 
 class RpcRecord(Struct, frozen=True):
-    """Round-trip statistics for one RPC type. `last_ms` to `p99_ms` cover `recent_ms`, and are 0 if it is empty.
+    """Round-trip statistics for one RPC type.
+
+    The fields from `last_ms` to `p99_ms` are computed from `recent_ms`, and are 0 if it is empty.
 
     Attributes:
         count: The total number of completed round trips.
         error_count: The total number of timed-out requests.
         recent_ms: The durations of the last hundred round trips, oldest first.
-        waited_s: The last hundred durations as the Go server would measure them. They include timed-out requests, which
-            count as answered once the peer responds again.
+        waited_s: The last hundred durations as the Go server would measure them. Unlike `recent_ms`, they include
+            timed-out requests, each measured until the peer responded again.
     """
 
     count: int

@@ -163,7 +163,10 @@ class Clients:
         self._event_queue.schedule(self._event_queue.now + METRICS_INTERVAL_S, self._report_metrics, 0)
 
     def _update_sessions(self, _: int) -> None:
-        """Every second, open sessions up to the target, and retry requests that have timed out."""
+        """Open client sessions to match the varying simulated load, and retry timed-out requests.
+
+        Reschedules itself every simulated second.
+        """
         now = self._event_queue.now
         angle = math.tau * now / self._period_s + self._phase
         self._target_sessions = round(MEAN_SESSIONS * (1.0 + 0.4 * math.sin(angle) + 0.15 * math.sin(2.7 * angle)))

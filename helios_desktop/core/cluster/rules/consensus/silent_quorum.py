@@ -18,7 +18,10 @@ from helios_protocol.sorting import sorted_names
 from helios_protocol.timestamps import NS
 
 _IDLE_NS: Final = 12 * NS
-"""Delay before the finding becomes critical in an idle cluster. The alert follows three ticks later."""
+"""Delay before the finding becomes critical in an idle cluster.
+
+Raising an alert takes another three ticks, which gives the 15 s stated in the rule's description.
+"""
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

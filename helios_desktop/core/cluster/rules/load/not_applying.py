@@ -11,7 +11,7 @@ from helios_desktop.core.model.health import Finding
 from helios_protocol.timestamps import NS
 
 _STUCK_NS: Final = 9 * NS // 2
-"""Time after which a member is considered stuck. Chosen as five one-second polls, with a margin for jitter."""
+"""Time without applying an entry after which a member is considered stuck: 5 s, minus a margin for polling jitter."""
 
 
 def _find(context: RuleContext) -> Iterator[Finding]:

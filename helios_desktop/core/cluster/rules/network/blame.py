@@ -13,8 +13,12 @@ def blame(
 ) -> Iterator[Finding]:
     """Yield the findings about the leader's bad links, with `nodes` set to the member at fault.
 
-    The follower is blamed if another link works; otherwise the leader, if several links are bad. A single bad link
-    is unattributed if no other link is measured, and is skipped while the other links are inconclusive.
+    Either end of a link could be at fault, so the leader's other links decide:
+
+    - If another link is healthy, the follower is blamed.
+    - If no link is healthy and several are bad, the leader is blamed.
+    - If no other link is measured, the finding is yielded without blaming a member.
+    - If the other links are neither clearly healthy nor bad, nothing is yielded yet.
 
     Args:
         context: The rule context.

@@ -17,7 +17,8 @@ from helios_protocol.timestamps import NS
 _STEADY_NS: Final = 20 * NS
 """Minimum uptime after which a crash loop is considered over.
 
-A slow loop needs twice its mean restart interval instead, but no more than `RESTART_PAUSE_NS`.
+If the restarts were far apart, the member must stay up for longer: twice the mean time between restarts, capped at
+`RESTART_PAUSE_NS`.
 """
 
 
