@@ -35,7 +35,7 @@ from helios_protocol.timestamps import NS
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alert kinds that concern only this process, and which other recorders cannot send or resolve."""
 UNSEEN_END_CHECKS: Final = 15
-"""Number of consecutive problem-free checks needed to resolve an alert, unless the lease holder saw it end.
+"""Number of consecutive problem-free checks needed to resolve an alert, unless the lease holder has just seen it end.
 
 Some rules take this long to detect a problem, so a shorter wait could resolve an alert that still applies.
 """

@@ -428,7 +428,7 @@ def _connection_events(
 
 
 def _track_events(state: ClusterState, events: list[Event], observer_name: str, missing: str) -> ReducerResult:
-    """Remember events for deduplication, and count them in the observer's `MessageCounters`."""
+    """Remember events for deduplication, and update the observer's counts of inferred and confirmed changes."""
     state = remember_events(state, events, missing)
 
     inferred = 0

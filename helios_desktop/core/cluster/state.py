@@ -555,7 +555,8 @@ class WriteHistory(Struct, frozen=True, gc=False):
     Attributes:
         highest: Highest `MemberStatus.progress` of any member, with the status that first reported it.
         advances: Recent increases in `highest`, oldest first. Stored as "rises" in checkpoints.
-        since_ns: Start of uninterrupted monitoring. Writes before this time may have been missed.
+        since_ns: Start of the period in which no write can have been missed. Moves forward whenever a status shows
+            writes whose time is unknown, as after a reconnect.
         led_ns: Last time at which a leader was confirmed to have a majority.
         slowed_ns: Time at which writes first became slow, or 0. Reset after ten minutes without slow writes.
         slow_ns: Time at which writes were last slow, or 0. Reset together with `slowed_ns`.

@@ -143,9 +143,9 @@ class AxisRange(NamedTuple):
     def position(self, values: Floats) -> Floats:
         """Return the y coordinates at which to plot values. For heights from 0 to 1, use `shares`.
 
-        A log scale returns `log10(value)`, after clamping the value to at least `low`. A linear scale returns `value /
-        (top - low)`. Without this normalization, large values would need a tiny scale factor, at which Qt draws
-        nothing.
+        A log scale returns `log10(value)`, after clamping the value to at least `low`. A linear scale returns
+        `value / (top - low)`. Without this normalization, large values would need a tiny scale factor, at which Qt
+        draws nothing.
         """
         return np.log10(np.maximum(values, self.low)) if self.is_log else values / (self.top - self.low)
 

@@ -16,7 +16,7 @@ from helios_protocol.topics import Topic
 
 
 class Band(NamedTuple):
-    """A shaded time range on a graph, marking a possible write outage or a data gap.
+    """A shaded time range on a graph, marking a possible write outage or a data gap. Only data gaps are hatched.
 
     Attributes:
         outage: The outage, or None for a data gap.

@@ -81,7 +81,7 @@ class GraphLine(NamedTuple):
         has_sender: Whether the line aggregates one node's RPCs to all its peers. `senders_of` identifies the node.
         is_total: Whether the values are cumulative since the server started.
         is_drawn: False for legend-only lines, which do not affect the axis.
-        sender: The node that sent those RPCs. It is "" until `GraphRow` splits the line into one line per sender.
+        sender: The node that measured the line. It is "" until `GraphRow` splits the line into one line per sender.
     """
 
     name: str

@@ -220,8 +220,9 @@ def insert_part(
             for the part. It returns those checkpoints and the remaining samples.
 
     Returns:
-        True if the part was inserted. False if retention has deleted the gap, or if the gap has too few unused sequence
-        or event numbers. The numbers are derived from the clock, so this can happen if the clock was once far ahead.
+        Whether the part was inserted. The journal is left unchanged if retention has deleted the gap, or if the gap has
+        too few unused sequence or event numbers. The numbers are derived from the clock, so they can run out if the
+        clock was once far ahead.
     """
     time_slice = part.time_slice
     start_ns = time_slice.first_ns if time_slice.starts_mid_run else time_slice.run.started_ns

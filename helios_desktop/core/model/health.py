@@ -232,8 +232,8 @@ class ClusterHealth(Struct, frozen=True, gc=False):
         members: The health of each member, by name.
         findings: The rule findings, most important first.
         reasons: The findings and per-member explanations, most severe first.
-        blind_spot: A message that says which data the responding members do not provide, and how to obtain it. Empty if
-            nothing is missing.
+        blind_spot: A message that describes what the monitor cannot observe, such as unmonitored members or missing
+            metrics, or "". It may include advice.
         is_partial: Whether only part of the cluster is visible and that part is healthy. The level is then UNKNOWN, and
             the headline describes what is known.
     """

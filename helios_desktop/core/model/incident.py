@@ -193,7 +193,10 @@ class Outage(Struct, frozen=True, gc=False):
 
     @property
     def text(self) -> str:
-        """The duration as text: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` if the outage is ongoing."""
+        """The duration as text: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` if the maximum is unknown.
+
+        The minimum is rounded down and the maximum is rounded up.
+        """
         return duration_range_text(self.shortest_ns, self.longest_ns) or _UNKNOWN_DURATION
 
     @property
@@ -475,8 +478,8 @@ class Title(Struct, frozen=True, gc=False):
         present: The title while the incident is ongoing.
         past: The title after the incident has ended.
         timed: The same text as `past`, with the faults' durations added.
-        has_duration: Whether a single duration can be shown next to the title. False for instantaneous events, and for
-            outages, whose duration is only known as a range.
+        has_duration: Whether a single duration can be shown next to `past`. False for an instantaneous event, a fault
+            of unknown duration, or an outage, whose duration is only known as a range.
     """
 
     present: str = ""
@@ -778,9 +781,9 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             title: The `present`, `past` or `timed` text of `Incident.title`.
 
         Returns:
-            A (title, outage) pair. After a failover, the title gets a suffix such as `; n2 took over`. The second
-            clause describes the longest outage. It is "" if there was no outage, if an outage is ongoing, or if only
-            some of the faults have ended.
+            A (title, outage) pair. After a completed failover to an unaffected member, the title gets a suffix such as
+            `; n2 took over`. The second clause describes the longest outage. It is "" if there was no outage, if an
+            outage is ongoing, or if only some of the faults have ended.
         """
         ongoing_count = sum(fault.until_ns is None for fault in self.faults)
         if 0 < ongoing_count < len(self.faults):

@@ -33,7 +33,9 @@ _MEMBERS_PER_STROKE: Final = 3
 
 
 def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, int]:
-    """Return a copy of `slots` with a slot for each new name. A slot is a number that selects a colour and line style.
+    """Return a copy of `slots` with an unused slot for each new name.
+
+    A slot is a number that selects a colour and line style.
 
     Args:
         slots: The existing assignments, which never change.
@@ -55,7 +57,7 @@ def assign_slots(slots: Mapping[str, int], names: Collection[str]) -> dict[str, 
 def member_colours(slots: Mapping[str, int], other_names: Iterable[str] = ()) -> dict[str, MemberColour]:
     """Return each node's colour and line style.
 
-    The first three slots are solid, the next three dashed, and the next three dotted.
+    The first three slots are solid, the next three dashed, and the next three dotted. The pattern then repeats.
 
     Args:
         slots: Usually `ClusterState.all_colour_slots`.

@@ -39,7 +39,7 @@ class ClusterKey(NamedTuple):
 
     Attributes:
         owner: An identifier that `key_of` derives from `SavedCluster.id`, or "" if the cluster is not saved.
-        places: The location of each of the cluster's servers, as given by `Address.place`.
+        places: The normalized address of each of the cluster's servers, as given by `Address.place`.
     """
 
     owner: str

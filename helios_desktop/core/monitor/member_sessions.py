@@ -121,8 +121,8 @@ class MemberSessions:
         self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
         """One future per session, by name. Resolving the future ends the session.
 
-        Its result is the reason: the exception raised while applying one of the session's observations, or None if the
-        session exceeded its rate limit.
+        Its result is the reason: the first exception raised while applying one of the session's observations, or None
+        if the session exceeded its rate limit.
         """
         self._limiters: dict[str, FixedWindowLimiter] = {}
         """Per-session rate limiters for bytes added to the journal."""
@@ -178,7 +178,7 @@ class MemberSessions:
                 session.skip_backoff()
 
     def retry_missing(self) -> None:
-        """Reconnect to unresponsive gateways that are due for a retry, skipping their backoff.
+        """Reconnect to unresponsive gateways that are due for a retry (see `due_for_retry`), skipping their backoff.
 
         Call this once per second.
         """

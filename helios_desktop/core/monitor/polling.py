@@ -17,7 +17,8 @@ PUSH_TIMEOUT_NS: Final = 30 * NS
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: EpochNs) -> frozenset[type[Body]]:
     """Return the message types to poll from a gateway, because they are subscribed to but not pushed.
 
-    Polling is needed for the Go gateway, which pushes only two kinds of changes (wire.md §3).
+    Polling is needed for the Go gateway, which pushes only two kinds of changes (wire.md §3). That gateway is
+    recognised by its status messages.
 
     When the leader or its gateway is lost, `Status` is also polled once, to avoid waiting for the next periodic status.
 

@@ -24,8 +24,9 @@ class Throttle:
     """Shared throttle that slows polling on an overloaded event loop, starting with clusters without open incidents.
 
     Attributes:
-        level: Throttling strength, from 0 (off) to `MAX_LEVEL`. Each whole step doubles the polling period. Fractions
-            affect only some clusters: at 0.25, a quarter of those without an incident are polled half as often.
+        level: Throttling strength, from 0 (off) to `MAX_LEVEL`. Each whole step up to `STABLE_LEVELS` doubles the
+            polling period of clusters without an open incident. Higher steps do the same for the other clusters. A
+            fraction applies to that share of the clusters: at 0.25, a quarter are polled half as often.
     """
 
     def __init__(self) -> None:

@@ -68,7 +68,7 @@ def fault_at(periods: Iterable[Row], at_ns: EpochNs) -> Row | None:
 def unusual_spans(periods: Iterable[Row]) -> list[RangeS]:
     """Return the time ranges of faults and latency spikes, in epoch seconds.
 
-    These ranges are excluded when computing a metric's baseline (its typical value).
+    These ranges are excluded when computing a metric's baseline, the typical value shown as *Usually*.
     """
     rows = (row for row in periods if row.type == "latency_rise" or has_bar(row))
     return sorted((row.at_ns / NS, math.inf if row.is_lasting else row.until_ns / NS) for row in rows)

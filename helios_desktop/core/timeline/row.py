@@ -192,7 +192,7 @@ class Row(Struct, frozen=True, kw_only=True):
             event_filter: The filter to apply.
             matcher: The `TextMatcher` for `event_filter`.
             event: The row's event, whose summary and raw message are searched too, or None to search only the row.
-            ending: Extra text to search: the label of the row's end time, such as "Back at".
+            ending: Extra text to search: the label of the row's end time from `end_label`, such as "Back at".
 
         Raises:
             PatternError: The regular expression takes too long.

@@ -327,7 +327,7 @@ class Timeline:
         return sorted((row for row in self._unindexed_rows if row.incident is not None), key=attrgetter("position"))
 
     def lacks_events(self) -> bool:
-        """Return whether the file's observations were never processed into events.
+        """Return whether the file was saved with observations only, without their events.
 
         If so, an empty timeline does not mean that nothing happened.
         """

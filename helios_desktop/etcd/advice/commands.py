@@ -19,7 +19,8 @@ QUERIES: Final[dict[str, str]] = {
 def build_command(template: str, state: ClusterState, nodes: Sequence[str], period: str) -> str:
     """Build a shell command from a `Step.command` template, targeting the first of `nodes`.
 
-    A template that starts with `ON_HOST` must run on the member's machine, so the command is wrapped in `ssh`.
+    A template that starts with `ON_HOST` must run on the member's machine. The command is then wrapped in `ssh`,
+    unless the host is local, unknown or not safe for a shell.
     """
     template = QUERIES.get(template, template)
     node = nodes[0] if nodes else ""

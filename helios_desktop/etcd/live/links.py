@@ -31,7 +31,7 @@ _SUCCESSIVE_NS: Final = range(20 * NS, 70 * NS)
 """Expected time between two consecutive updates of a peer's round-trip time.
 
 etcd has two probers that each publish every 30 s. A value that arrives sooner than this range is ignored, since it may
-be the other prober's result for the same round.
+be the other prober's result for the same round. A value that arrives later is used, but not as a consecutive update.
 """
 _FIRST_SHARE: Final = 1 / 16
 """Worst-case ratio of etcd's first published round-trip time to the true value.

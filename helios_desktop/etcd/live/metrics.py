@@ -125,7 +125,7 @@ _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
 MAX_LINES: Final = 100_000
 """Maximum number of lines in a `/metrics` response. A typical response has 2,000."""
 _MAX_USED: Final = 1_000
-"""Maximum number of series to extract from one response.
+"""Maximum number of relevant series in one response. A response with more is rejected as invalid.
 
 A member has about 70 relevant series, plus five for each peer it has ever had.
 """

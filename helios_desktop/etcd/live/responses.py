@@ -127,7 +127,7 @@ class MemberList(Struct, frozen=True, gc=False):
     def identified(self, before: "MemberList") -> "MemberList":
         """Return a copy of the list in which every member has a `node_id`.
 
-        A member keeps its `node_id` from the previous list, `before`, unless it was renamed. Otherwise, adding or
+        A member keeps its `node_id` from the previous list, `before`, unless it was renamed. Without this, adding or
         removing a member with the same name as the leader would change the leader's `node_id`.
         """
         old_ids = {(member.id, member.name): member.node_id for member in before.members if member.node_id}

@@ -233,7 +233,7 @@ class SavedClusterRow(RowButton):
         """Display the cluster's last known health and history size, which are initially blank.
 
         Args:
-            last_state: The health and history size read from the cluster's journal, or None if nothing is recorded.
+            last_state: The health and history size from `read_last_state`, or None if nothing is recorded.
             now_ns: The current time, used to compute the state's age.
             is_unreadable: Whether the cluster has a journal that cannot be read.
         """

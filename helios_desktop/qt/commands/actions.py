@@ -17,7 +17,7 @@ class ActionContext:
         is_watching: Whether a live or recorded cluster is displayed.
         is_connected: Whether the current cluster is being monitored live.
         has_history: Whether the current cluster has a journal or is a recording.
-        has_live: Whether a live cluster is open, even if a recording is displayed in its place.
+        has_live: Whether a live cluster is displayed, or is open behind the displayed recording or page.
         close_target: The target of *Close*, such as `the recording`, or "" if there is nothing to close.
         is_start_page: Whether the start page is displayed.
         is_demo: Whether the current cluster is the built-in demo.

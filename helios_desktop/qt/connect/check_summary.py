@@ -289,7 +289,8 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
 def _failure_detail(check: ClusterCheck, failure: CheckResult, reason: str) -> str:
     """Return the explanation of a failed connection test.
 
-    Unless all servers failed for the same reason, the text also names the affected servers.
+    If only some servers had this failure, the text names them, except for rejected credentials. It also names any
+    servers that failed for another reason.
     """
     if not failure.title:
         detail = failure.text

@@ -190,9 +190,9 @@ def missing_gateways(monitor: Monitor) -> dict[str, str]:
 def guess_gateway(address: Address, node: str, other: NodeState) -> str:
     """Guess the address of a node's gateway, or return "" if there is no basis for a guess.
 
-    Assumes that each gateway runs on its node's host. If nodes share a host, their ports are assumed to be consecutive,
-    such as 8081 for node1 and 8082 for node2. Node IDs and peer addresses are untrusted, so a host derived from them is
-    validated.
+    Assumes that each gateway runs on its node's host. If nodes share a host, their ports are assumed to follow the node
+    numbers, such as 8081 for node1 and 8083 for node3. Node IDs and peer addresses are untrusted, so a host derived
+    from them is validated.
 
     Args:
         address: The address of a known gateway.

@@ -137,7 +137,7 @@ class ConnectController:
         self._start(partial(self._ask_and_connect, None))
 
     def ask_about(self, address: str) -> None:
-        """Open the Connect dialog with `address` filled in, and warn that the address came from a link.
+        """Open the Connect dialog with `address` (such as `gw1:8443`) filled in, and warn that it came from a link.
 
         Does not block. If the controller is busy, the request is queued.
         """

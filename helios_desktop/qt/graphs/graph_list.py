@@ -210,8 +210,8 @@ def _item_of(row: ListedGraph) -> QTreeWidgetItem:
 class GraphList(QTreeWidget):
     """List of custom metrics and other available graphs, each with a sparkline and its value.
 
-    Clicking a row or pressing Enter toggles its graph. If the custom metrics subscription is off, the heading says
-    "Turned off", and clicking it opens the subscription controls.
+    Clicking a row or pressing Enter toggles its graph. If a graph's subscription is off, its value reads "Turned off".
+    Clicking that value, or the "Custom metrics are turned off" heading, opens the subscription controls.
 
     Attributes:
         filter: The filter field, shown above long lists.

@@ -70,7 +70,7 @@ class Theme:
     Attributes:
         name: The theme name.
         background: The window background.
-        surface: The background of the side panel, the banner, selected rows and buttons.
+        surface: The background of the side panel, the banner, and selected rows and buttons outside dialogs.
         hairline: Grid lines, and the bar that marks a node's time as follower.
         mark: Markers, hatching and borders.
         text: Names, values and the first line of a graph.

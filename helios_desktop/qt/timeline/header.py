@@ -106,7 +106,7 @@ class TimelineHeader(QWidget):
         self.chips = Chips()
         self.selection = make_label(kind="dim")
         self.newer = ToolButton(kind="filled")
-        """Button that jumps to the newest rows, shown while the list is not updating automatically."""
+        """Button that jumps to the newest rows, shown while there are newer rows than those listed."""
         self.newer.hide()
         self.unseen_button = ToolButton("", "warning", kind="warning")
         """Button that jumps to incidents that the user has not seen yet."""

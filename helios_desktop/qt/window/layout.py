@@ -142,8 +142,8 @@ def default_graphs_px(available_px: int, dimensions: Dimensions) -> int:
 def default_heights(available_px: int, wanted: int, dimensions: Dimensions) -> Heights:
     """Return the number and height of the graphs that fit in the graph pane at its default size.
 
-    At most `wanted` graphs are shown. The plots may be shorter than `fit_graphs` allows if that makes space for another
-    graph.
+    At most `wanted` graphs are shown. The first plot may be shorter than `fit_graphs` allows if that makes space for
+    another graph.
     """
     total_px = default_graphs_px(available_px, dimensions)
     heights = fit_graphs(total_px, wanted)

@@ -157,8 +157,8 @@ def is_stale(observer: ObserverState, now_ns: EpochNs) -> bool:
     """Return whether a connection is marked as silent or its next status message is overdue.
 
     The timeout is `observer.stale_after_ns`. No status is expected while the status subscription is off or the gateway
-    reports its node as down, so any message then resets the timeout. Resubscribing starts a grace period of the same
-    length.
+    reports its node as down, so any message then resets the timeout. After resubscribing, the result is always False
+    for one timeout period.
 
     Args:
         observer: The state of the connection to one server.

@@ -18,8 +18,8 @@ async def send_heartbeats(
 ) -> None:
     """Send a heartbeat every `PERIOD_S` seconds while the gateway is ready and a URL is set. Runs until cancelled.
 
-    The gateway must stay ready for a full period before the first heartbeat. Otherwise, a crash-looping gateway would
-    appear healthy.
+    The gateway must stay ready for a full period before each heartbeat, including the first. Otherwise, a crash-looping
+    gateway would appear healthy.
 
     Args:
         url: Returns the current heartbeat URL, or "" if none is set.

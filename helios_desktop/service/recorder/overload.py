@@ -37,7 +37,8 @@ _MAX_HOLD_S: Final = 640.0
 _RELAPSE_S: Final = 60.0
 """Trial period after throttling is reduced.
 
-If the event loop lags again within this period, the controller waits four times as long before the next reduction.
+If the event loop lags again within this period, the controller waits four times as long before the next reduction, up
+to `_MAX_HOLD_S`.
 """
 _ADVICE: Final = "Give it a core of its own, or divide the clusters among more recorders."
 SLOWED: Final = (

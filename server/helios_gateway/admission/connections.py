@@ -61,8 +61,8 @@ class Connections:
         is_proxied: Whether the connections come from a proxy, in which case per-address limits do not apply.
 
     Attributes:
-        surplus: A cap on the file descriptors used beyond the connection limit. At most this many connections are
-            accepted per event loop iteration, and at most this many rejected connections stay open for their response.
+        surplus: The maximum number of connections accepted per event loop iteration, and also of rejected connections
+            that stay open for their response. Both use file descriptors beyond the connection limit.
     """
 
     def __init__(

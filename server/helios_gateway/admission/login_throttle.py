@@ -26,8 +26,8 @@ can still throttle them.
 _MAX_GUESSING_ADDRESSES: Final = 20
 """Multiplier that limits password guessing against one user from many addresses.
 
-A user's failure budget is this value times `Limits.login_free`. It is shared by all addresses from which the user has
-never logged in, and all of them are throttled once it is exhausted.
+A user's failure budget is this value times `Limits.login_free`. It is shared by all addresses that are not known for
+the user. Once it is exhausted, that user's logins are throttled at all of these addresses.
 """
 _SUSPECT_S: Final = 86_400.0
 """Time for which an address is considered suspect after a failed login.
@@ -48,8 +48,8 @@ class LoginThrottle:
     """Login throttle shared by all ports of a gateway.
 
     An address is *known* for a user once they have logged in from it, and stays known across restarts. Attackers cannot
-    lock a user out of a known address: logins from it are throttled only by that user's failures at that address, and
-    wait in a separate queue.
+    lock a user out of a known address: only that user's failures at that address count towards the backoff, and known
+    addresses have a separate queue.
 
     A new address gets a few free attempts, shared across all usernames. Each user's total failures from new addresses
     are also limited, to prevent distributed dictionary attacks. Half of that budget is reserved for addresses with no

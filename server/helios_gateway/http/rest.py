@@ -46,7 +46,9 @@ _log = logging.getLogger(__name__)
 _TIME: Final = re.compile(r"[0-9]{1,19}", re.ASCII)
 _CHUNK_BYTES: Final = 64 * 1024
 _CREATE_S: Final = 120.0
+"""Timeout for creating the file of a recording download."""
 _SEND_S: Final = 600.0
+"""Timeout for sending the whole file of a recording download."""
 _STALLED_S: Final = 30.0
 """Timeout for sending one chunk of a recording download, which detects clients that have stopped reading."""
 

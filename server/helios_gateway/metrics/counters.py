@@ -29,7 +29,7 @@ ResumeOutcome = Literal["whole", "gone", "other_boot"]
 """Result of a reconnecting client's request for the messages that it missed.
 
 "whole" means that all were replayed, "gone" that some are no longer buffered, and "other_boot" that the gateway has
-restarted since.
+restarted since or is a different recorder.
 """
 
 

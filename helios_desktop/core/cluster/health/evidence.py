@@ -327,7 +327,8 @@ class Evidence:
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether too few voters remain to elect or commit if `voters` of them are unavailable.
 
-        `voters` is the total number of unavailable voters, including any that are already down.
+        `voters` is the total number of unavailable voters, including any that are already down. If `is_half_enough` is
+        set, one voter fewer than `quorum` suffices.
         """
         needed_voters = self.quorum - 1 if self.is_half_enough else self.quorum
         return len(self.voters) - voters < needed_voters

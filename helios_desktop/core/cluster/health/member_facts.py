@@ -41,7 +41,7 @@ class MemberFacts:
         node: A key of `evidence.state.members`.
         evidence: The valid reports.
         leadership: The cluster's current leader and term.
-        silent: Details of how the member's server stopped responding, if it has.
+        silent: The member's observer if it is unresponsive according to `silent_servers`, otherwise None.
 
     Attributes:
         observer: The member's own server, if known.

@@ -83,7 +83,7 @@ def fresh_since_ns(state: ClusterState) -> EpochNs:
     """Return the cutoff time from which findings and statuses count as new.
 
     This is normally the time of the last tick, or 0 before the first. If the monitor has just resumed from a suspend of
-    up to 30 s, the cutoff is the start of the suspend, so that data from the missed ticks is included.
+    up to 30 s, the cutoff is just after the start of the suspend, so that data from the missed ticks is included.
     """
     tick_ns = state.last_tick.received_ns if state.last_tick else 0
     sleep = state.last_sleep

@@ -98,8 +98,9 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
 def _lag(node: str, evidence: Evidence, leader_report: MemberReport) -> tuple[int | None, int | None]:
     """Return the member's replication lag in committed entries, and the time of the underlying report.
 
-    The lag normally comes from the leader's match index. The member's own recent status is used instead if it shows
-    that the member has caught up, or if there is no match index.
+    The lag normally comes from the leader's match index. The member's own status is used instead if it shows that the
+    member has caught up, or if there is no match index. That status must be about as recent as the leader's, although
+    an older status from the same term is enough to show that the member has caught up.
     """
     leader_status = evidence.status(leader_report.node or "")
     own_status = evidence.status(node)

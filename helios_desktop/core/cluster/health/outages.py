@@ -377,7 +377,10 @@ def _beginning_after(outage: Outage, advance: WriteProgress) -> Outage:
 
 
 def _certainty(outage: Outage, facts: _OutageFacts) -> Certainty:
-    """Return how certain it is that writes were down, given the outage so far and the current reports."""
+    """Return how certain it is that writes were down, given the outage so far and the current reports.
+
+    A new outage defaults to `PROVED` unless the reports are inconclusive.
+    """
     if facts.verdict.is_probably_stopped:
         is_only_silence = outage.certainty is Certainty.SUSPECTED and not facts.verdict.blocked
         return Certainty.SUSPECTED if is_only_silence else Certainty.PROBABLE
@@ -481,8 +484,8 @@ def _is_cluster_wide_pause(advance: WriteProgress, facts: _OutageFacts) -> bool:
 def _has_leader_again(outage: Outage, facts: _OutageFacts) -> bool:
     """Return whether an election can be considered over without a confirming write.
 
-    In an idle cluster, a new leader is enough. A busy cluster should confirm its recovery with a write soon, so without
-    one, a member must have remained a follower for several timeouts.
+    A new leader is enough unless the cluster was busy. A busy cluster should confirm its recovery with a write soon, so
+    without one, a member must have remained a follower for several timeouts.
     """
     is_elected = _has_working_leader(outage, facts) or _has_new_term_committed(outage, facts)
     return _has_stable_follower(outage, facts) or (is_elected and not outage.was_busy_before)

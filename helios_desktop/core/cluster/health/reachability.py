@@ -17,7 +17,7 @@ from helios_protocol.timestamps import NS
 
 
 def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, MemberHealth]:
-    """Return each member's role and reachability by ID.
+    """Return each member's role and reachability by ID. Labels are added later from the findings.
 
     Unlike `assess_member`, this keeps a member marked as lost until a report shows that it has recovered. The mark is
     also cleared if the monitor has no way to see a recovery.

@@ -18,7 +18,8 @@ def find_reporter(node: str, evidence: Evidence, leadership: Leadership) -> str:
 
     - If `node` has a valid report, the peer qualifies only if it gets responses from other members and `node` does not.
     - Otherwise, any peer qualifies if `node` is already lost or is monitored directly. Failing that, the peer's links
-      must have failed at different times or in different ways, which rules out its own partition.
+      must have failed in different ways or, if it claims to be leader, at different times. Either indicates that the
+      peer is not itself partitioned (see `_has_independent_peer_failures`).
 
     Args:
         node: The ID of the member to check.

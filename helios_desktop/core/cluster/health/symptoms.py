@@ -95,7 +95,8 @@ def is_starved(evidence: Evidence, node: str) -> bool:
     """Return whether a member appears CPU-starved, with both status and metrics delayed by at least `STARVED_MS`.
 
     A slow disk or an overload delays only one of the two. Packet loss on the monitor's own network could delay both, so
-    the threshold is raised by a few round trips, as measured to the fastest other member.
+    the threshold is raised by `_RETRANSMISSION` round trips. The round-trip time is that of the fastest other member,
+    capped at `MAX_GEOGRAPHIC_RTT_MS`.
     """
     delays_ms = _delays_ms(evidence, node)
     if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
@@ -148,8 +149,10 @@ def has_write_backlog(evidence: Evidence, node: str) -> bool:
 def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     """Estimate the mean wait time in seconds for writes submitted to `nodes`, using Little's law.
 
-    The estimate is the number of pending writes over the last three measurements, divided by the apply rate. Return 0
-    if nothing is being applied, or if so few writes are pending that they may simply be in flight.
+    The estimate is the mean number of pending writes in the last three measurements, divided by the apply rate.
+
+    Return 0 if nothing is being applied, or if so few writes are pending that they may simply be in flight. The total
+    must reach `MIN_WAITING` in each measurement, and its median must exceed one write per node.
     """
     counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
     complete = [member_counts for member_counts in counts if len(member_counts) == 3]

@@ -15,17 +15,17 @@ from helios_protocol.timestamps import NS
 _MARGIN_NS: Final = 5 * NS // 2
 """Grace period before a server that has stopped sending counts as unresponsive.
 
-A server also stops sending when the monitor's token expires. The grace period leaves time for the reconnect, within 2
-s, that would reveal this.
+A server also stops sending when the monitor's token expires. The monitor tries to reconnect within 2 s, so the grace
+period is long enough to reveal this.
 """
 
 
 def silent_servers(evidence: Evidence) -> dict[str, ObserverState]:
     """Return the observers of members that are unresponsive while others are reporting, keyed by node ID.
 
-    A server that has never responded cannot be matched to a member. If there are at least as many such servers as
-    members without a server, those members count as unresponsive too. They are all mapped to the unidentified server
-    that failed last.
+    A server that has never responded cannot be matched to a member. If there are at least as many silent,
+    unidentified servers as members without a server, those members count as unresponsive too. They are all mapped to
+    the unidentified server that failed last.
     """
     if evidence.has_peer_reports or not evidence.valid_observers:
         return {}

@@ -65,8 +65,8 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     def is_blocked_here(self) -> bool:
         """Whether writes appear blocked to this monitor, without confirmation that the whole cluster is affected.
 
-        For example, every member that responds is blocked, but the members that the monitor cannot reach could still
-        form a quorum. Also true if no write has been seen since an outage started.
+        True if every member that responds is blocked, but the members that the monitor cannot reach could still form a
+        quorum. Also true if no write has been seen since an outage started.
         """
         return self.name in ("blocked_here", "still_blocked")
 

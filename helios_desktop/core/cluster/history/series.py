@@ -134,8 +134,8 @@ class SeriesLike(Protocol):
     def ends_s(self) -> Mapping[float, float]:
         """The times at which values expire, keyed by sample time. Infinity means that the value is still current.
 
-        Only the latest sample and samples that precede a gap can have an entry. Samples appended without `valid_s` have
-        none, and expire when the next sample is overdue.
+        Only the latest sample and samples that precede a gap can have an entry. A sample without an entry expires when
+        the next sample is overdue.
         """
 
 

@@ -33,8 +33,8 @@ def with_clues(incident: Incident, tick: TickFindings) -> Incident:
 def with_writes(incident: Incident, tick: TickFindings) -> Incident:
     """Return the incident with its impact on writes (`saw_outage`, `wrote`, `slow_s` and `unknown_s`) updated.
 
-    Call this exactly once per tick, because each call counts as one second. An incident whose faults have ended is
-    returned unchanged.
+    Call this exactly once per tick, because each call counts as one second. An incident whose faults and outages have
+    all ended is returned unchanged.
     """
     if incident.over_ns is not None:
         return incident

@@ -99,7 +99,7 @@ def is_closed(observer: ObserverState) -> bool:
 
 
 def retrospective_findings(context: RuleContext, cause: str) -> Iterator[Finding]:
-    """Yield a finding for each lost member that has come back, if its uptime shows that it never restarted.
+    """Yield a one-off finding for each lost member that has come back, if its uptime shows that it never restarted.
 
     Such a member was frozen or partitioned rather than stopped. This only becomes clear after it returns, because a
     gateway reports the same error for stopped and unresponsive nodes.

@@ -207,7 +207,7 @@ class Rule:
         caveat: An alternative explanation, appended to the first `advice` step while the cause is only probable.
         graphs: The relevant graphs, ordered from cause to effect, as `Graph` objects or keys of built-in graphs.
         refutes: The rules whose diagnosis this rule can correct after the fault has ended. For example, a member
-            reported as "stopped" is relabelled "frozen" if it returns without having restarted.
+            reported as "stopped" is relabelled "frozen" or "partitioned" if it returns without having restarted.
         can_see: Returns whether current reports would reveal the fault on a given member. The fault cannot end while
             this is false.
         is_detail_of_one: Whether `{detail}` describes a single member, and is omitted if several are affected.

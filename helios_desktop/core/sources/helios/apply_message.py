@@ -37,14 +37,14 @@ from helios_protocol.timestamps import NS, EpochNs
 _RPC_SENDERS: Final = frozenset({Role.LEADER, Role.CANDIDATE})
 """Roles that send RPCs to their peers and therefore have up-to-date peer data (wire.md §3.1)."""
 _RPC_LATENCY_VALID_NS: Final = 3 * STATUS_PERIOD_NS
-"""Time for which per-RPC latency data takes precedence over the less precise aggregate in a status message."""
+"""Maximum age of per-RPC latency data. Until it expires, it takes precedence over the aggregate in a status."""
 _MAX_ROLE: Final = 40  # characters, so that it fits on a card
 _LATE_MS: Final = 250.0  # minimum round-trip time that counts as slow
 _TIMED_OUT_NS: Final = 30 * NS
 """Threshold for guessing whether a failed request to a peer was refused or timed out.
 
-The Go server takes two minutes to time out. An error within this much shorter time of the peer's last response is
-therefore treated as a refused connection, and a later error as a timeout.
+The Go server takes two minutes to time out. An error within this much shorter time of the peer's last response or
+refusal is therefore treated as a refused connection, and a later error as a timeout.
 """
 _HUNG_MS: Final = Capabilities().contact_timeout_ns / 1e6
 """Response time at which a peer is considered unreachable."""

@@ -106,7 +106,8 @@ class ReaderState(Struct, frozen=True, gc=False):
         is_unled: Whether an absent leader ID in the latest status means that the node has no leader.
         pings_ns: Send times of recent unanswered JSON pings, oldest first.
         rtt_ns: Round-trip time of the latest answered ping, or 0 before the first.
-        clock_offset_ns: Gateway time minus local time, estimated from pings, or None if unknown.
+        clock_offset_ns: Gateway time minus local time, estimated from pings, or None if unknown. A slow ping only
+            replaces the estimate if the two are inconsistent.
         offset_error_ns: Maximum amount by which the true offset may exceed the estimate.
         early_uptime: An uptime message that arrived before the connection's first status. It is held until the status
             identifies the node, because another node's uptime could be mistaken for a restart.
@@ -412,8 +413,8 @@ def _apply_pong(memory: ReaderState, now_ns: int, timestamp: str) -> tuple[Reade
     before it was created, falling back to the oldest.
 
     Returns:
-        The new state, and the smallest clock offset in nanoseconds that remains after allowing for network delay. The
-        offset is None if the pong has no timestamp.
+        The new state, and the part of the clock offset (gateway minus local, in nanoseconds) that network delay cannot
+        explain. The offset is None if the pong has no timestamp.
     """
     server_ns = parse_timestamp(timestamp)
     old_offset_ns = memory.clock_offset_ns
@@ -457,8 +458,8 @@ def _earliest_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
 def _offset_ns(memory: ReaderState, sent_ns: int | None, now_ns: int) -> int:
     """Return the offset (gateway minus local) for converting the times in a message to local time.
 
-    A timestamped message is treated as if it had been sent at `now_ns`. Otherwise, network delay would make the times
-    in it look older, and the node's peers would appear unresponsive.
+    A timestamped message is treated as if it had been sent at `now_ns`, so that network delay does not make the node's
+    peers appear unresponsive. A message without a timestamp uses the estimated clock offset, or 0 if that is unknown.
     """
     if sent_ns is None:
         return memory.clock_offset_ns or 0

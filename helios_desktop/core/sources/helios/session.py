@@ -603,8 +603,8 @@ class HeliosSession:
     async def _shutdown(self, gateway: GatewayClient) -> None:
         """Close the socket.
 
-        A newly opened socket that has received nothing is kept for `MIN_SOCKET_AGE_S` first, because closing it sooner
-        can crash the Go gateway (wire.md §2, Closing).
+        If the socket has received no message, wait until it is `MIN_SOCKET_AGE_S` old, because closing it sooner can
+        crash the Go gateway (wire.md §2, Closing).
         """
         opening = self._opening
         socket = self._socket

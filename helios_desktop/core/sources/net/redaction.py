@@ -29,7 +29,7 @@ This bounds CPU time, because a malicious server can craft a token and an error 
 """
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
-"""Minimum length at which a partial secret is always redacted, because the match is unlikely to be a coincidence."""
+"""Minimum length at which a secret's prefix is redacted whatever follows it, since a chance match is unlikely."""
 _MIN_TOKEN_CHARACTERS: Final = 16
 _KEY: Final = re.compile(r"[\w+/]{16}|[0-9a-f]{12}")
 _CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.)")

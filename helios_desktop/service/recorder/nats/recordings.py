@@ -140,8 +140,8 @@ class SharedRecordings:
             hour: The number of the hour since the epoch.
 
         Returns:
-            True if NATS already has all of the journal's data for this hour, or False if the caller must call again.
-            Even a successful upload returns False, because another recorder may overwrite it.
+            True if the journal has nothing to add for this hour. False if the caller must call again: after a failure,
+            and also after a successful upload, because another recorder may overwrite it.
         """
         within = hour * HOUR_NS, (hour + 1) * HOUR_NS
         try:
